@@ -252,7 +252,7 @@ func (c *Client) runTask(ctx context.Context, name string, body any, progress fu
 	if c.list != nil {
 		return nil, errOneNode
 	}
-	response, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType)
+	response, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType, &reply{})
 	if err != nil {
 		return nil, err
 	}

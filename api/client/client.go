@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,7 +15,9 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/receiptcheck"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/apilist"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
@@ -55,6 +56,11 @@ type Client struct {
 
 	answered atomic.Pointer[time.Time] // when the node last did
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
+	limits   rateLimits                // of a proxy
+
+	highWater highWater
+	adopted   atomic.Pointer[chainview.Recoveries] // the recoveries that the node has last shown, or nil
+	trusted   []chain.Hash                         // of TrustRecoveries; nil trusts all
 
 	cutOff    atomic.Pointer[string] // nil unless the node is cut off
 	onWarning atomic.Pointer[func(Diagnosis)]
@@ -69,8 +75,9 @@ type Client struct {
 //
 // With several URLs that are separated by commas, the client uses the first node that is up to date,
 // and changes to the next when that one fails or falls behind. It then repeats its reads, but not a
-// submission. The nodes have to be of one chain, and the client believes each of them as it believes a single
-// one. Calls that need the token of api.token fail, because they act on one particular node.
+// submission that may have arrived. If the nodes have different final blocks, it follows most of them, or
+// fails with [CodeDisagreement]. Otherwise it believes each of them as it believes a single one.
+// Calls that need the token of api.token fail, because they act on one particular node.
 func New(baseURL string) *Client {
 	addresses := apilist.Addresses(baseURL)
 	if len(addresses) > 1 {
@@ -145,67 +152,9 @@ func (c *Client) Raw(ctx context.Context, path string, query url.Values) ([]byte
 	return c.fetch(ctx, http.MethodGet, path, nil)
 }
 
-func get[T any](ctx context.Context, c *Client, path string) (T, error) {
-	return call[T](ctx, c, http.MethodGet, path, nil)
-}
-
-// call sends a request and parses the JSON of the response.
-func call[T any](ctx context.Context, c *Client, method, path string, body any) (v T, err error) {
-	raw, err := c.fetch(ctx, method, path, body)
-	if err != nil {
-		return v, err
-	}
-	var parsed *T
-	if err := json.Unmarshal(raw, &parsed); err != nil || parsed == nil {
-		return v, fmt.Errorf("%s%s: unexpected response: %w", c.Redacted(), path, cmp.Or(err, errors.New("null")))
-	}
-	setDeprecated(*parsed)
-	return *parsed, nil
-}
-
-// fetch sends a request and returns the JSON of the response.
-func (c *Client) fetch(ctx context.Context, method, path string, body any) (raw []byte, err error) {
-	for {
-		var pause time.Duration
-		err = c.repeat(ctx, method, func() error {
-			raw, pause, err = c.fetchOnce(ctx, method, path, body)
-			return err
-		})
-		if !waitsFor(ctx, pause) {
-			return raw, err
-		}
-		if !sleep(ctx, pause) {
-			return nil, ctx.Err()
-		}
-	}
-}
-
-// fetchOnce also returns the pause after which a node that is behind may have what was asked for, or 0.
-func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (raw []byte, pause time.Duration, err error) {
-	if c.list != nil {
-		return c.fetchFromList(ctx, method, path, body)
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	response, err := c.open(ctx, method, path, body, jsonType)
-	if p, ok := errors.AsType[*Problem](err); ok && p.BehindCode != "" {
-		return nil, pauseOf(p), err
-	} else if err != nil {
-		return nil, 0, err
-	}
-	defer response.Body.Close()
-	raw, err = io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponseBytes))
-	if errors.As(err, new(*http.MaxBytesError)) {
-		return nil, 0, fmt.Errorf("read the response of %s: %w", c.base, err)
-	} else if err != nil {
-		return nil, 0, c.unreachable(err)
-	}
-	return raw, lagPause(response.Header), nil
-}
-
 // open sends a request and returns a response of the wanted media type. The caller must close
-// its body.
-func (c *Client) open(ctx context.Context, method, path string, body any, wantType string) (*http.Response, error) {
+// its body. It fills the reply from the headers, also those of a problem.
+func (c *Client) open(ctx context.Context, method, path string, body any, wantType string, r *reply) (*http.Response, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -213,7 +162,7 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 		return nil, c.unreachable(away)
 	}
 	sent := c.accessFor(method, path)
-	response, err := c.send(ctx, method, path, body, wantType, sent)
+	response, err := c.send(ctx, method, path, body, wantType, sent, r)
 	if !lacksToken(err) {
 		return response, err
 	}
@@ -221,11 +170,11 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 	if found.secret == "" || found == sent {
 		return nil, cmp.Or(errFinding, err)
 	}
-	return c.send(ctx, method, path, body, wantType, found)
+	return c.send(ctx, method, path, body, wantType, found, r)
 }
 
 // send is one try of open.
-func (c *Client) send(ctx context.Context, method, path string, body any, wantType string, to access) (*http.Response, error) {
+func (c *Client) send(ctx context.Context, method, path string, body any, wantType string, to access, r *reply) (*http.Response, error) {
 	req, err := newRequest(ctx, method, to.url+path, body)
 	if e, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
 		return nil, fmt.Errorf("%s%.100q: %w", c.base, path, e.Err)
@@ -234,13 +183,23 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	}
 	setToken(req, to.secret)
 	setLookupMode(req)
-	resp, err := c.HTTP.Do(req)
+	if covered := coverageOf(ctx); covered != nil && covered.key != "" {
+		req.Header.Set(chainview.AccountHeader, string(covered.key))
+	}
+	mark := c.highWater.mark()
+	resp, err := c.httpFor(to.url).Do(req)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, c.unreachable(errors.Unwrap(err))
 	}
 	c.noteCutOff(resp.Header)
-	if err := c.checkResponse(resp, path, wantType); err != nil {
+	err = c.judge(resp.Header, mark, r)
+	if err == nil {
+		err = c.checkResponse(resp, path, wantType)
+	}
+	c.limits.note(method, awayOf(err))
+	if err != nil {
 		_ = resp.Body.Close()
+		markStale(err, r.stale)
 		return nil, err
 	}
 	return resp, nil

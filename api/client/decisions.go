@@ -12,7 +12,11 @@ import (
 // It returns fewer than limit only at the end. It
 // does not verify them.
 func (c *Client) Decisions(ctx context.Context, from uint64, limit int) ([]chain.Handover, error) {
-	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d", from, limit))
+	return c.decisions(ctx, from, limit, "")
+}
+
+func (c *Client) decisions(ctx context.Context, from uint64, limit int, filter string) ([]chain.Handover, error) {
+	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d%s", from, limit, filter))
 	for _, d := range decisions {
 		if d.Certificate == nil && d.Recovery == nil || d.After().Seq < from {
 			return nil, fmt.Errorf("%s/v1/decisions: want a certificate or recovery with a seq of at least %d", c.Redacted(), from)

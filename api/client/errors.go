@@ -30,6 +30,7 @@ const (
 	CodeBehind       Code = "behind"        // the node may lack the latest blocks
 	CodeWritesPaused Code = "writes_paused" // the node stores nothing
 	CodeBadProof     Code = "bad_proof"     // the node has sent a receipt or a signature that is not valid
+	CodeDisagreement Code = "disagreement"  // the nodes of a list have different histories, or may have
 
 	CodeOutbox          Code = "outbox"            // a Sender cannot use SenderConfig.Dir
 	CodeHighFee         Code = "high_fee"          // the node asks for more than a Sender pays unasked
@@ -135,5 +136,10 @@ func Refused(err error) bool {
 
 // undelivered reports whether a request has certainly not reached the node.
 func undelivered(err error) bool {
-	return Refused(err) || CodeOf(err) == CodeUnauthorized || CodeOf(err) == CodeForbidden || lacksToken(err)
+	return Refused(err) || isDenied(err)
+}
+
+// isDenied reports whether a node or its proxy has refused the client's credentials.
+func isDenied(err error) bool {
+	return CodeOf(err) == CodeUnauthorized || CodeOf(err) == CodeForbidden || lacksToken(err)
 }

@@ -155,6 +155,7 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // zero cursor starts at the node's tip, and the genesis block's at the beginning. If the
 // connection breaks, Events reconnects and resumes after the last event, until ctx ends. It
 // waits for a node that is behind and lacks the position, and reports that to [Client.OnWarning].
+// If it changes to a node that has never had the last blocks of the stream, it reverts up to 1,000 of them.
 //
 // It ends with an error that a new connection would not fix: ctx's, ErrUnknownBranch, a *Problem,
 // an *UnreachableError if nothing answered from the start, or an event that is invalid. Events of
@@ -191,7 +192,9 @@ func (c *Client) changes(ctx context.Context, rules uint64) <-chan struct{} {
 func (s *subscription) run(ctx context.Context) error {
 	for pause := minPause; ; {
 		s.received = false
-		err := s.client.read(ctx, func(ctx context.Context, node *Client) (uint64, error) { return 0, s.connect(ctx, node) })
+		err := s.client.read(ctx, func(ctx context.Context, node *Client) (chain.Cursor, error) {
+			return chain.Cursor{}, s.connect(ctx, node)
+		})
 		switch {
 		case errors.Is(err, errStopped):
 			return err
@@ -202,7 +205,7 @@ func (s *subscription) run(ctx context.Context) error {
 		case s.received: // reconnect at once
 			pause = minPause
 		default:
-			sleep(ctx, max(pause, pauseOf(err)))
+			sleep(ctx, max(pause, s.client.boundPause(pauseOf(err))))
 			pause = min(2*pause, maxPause)
 		}
 	}
@@ -218,6 +221,9 @@ type subscription struct {
 	connected bool         // at least once
 	names     *Names       // for the next block
 	received  bool         // an event other than start, by this connection
+
+	hasStarted bool            // a node has accepted the position
+	trail      []*chain.Header // of the last blocks up to at, the oldest first
 }
 
 // connect yields the events of one connection, and returns why it ended.
@@ -236,9 +242,10 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 	} else if s.at != (chain.Cursor{}) {
 		query.Set("from", EventID(s.at))
 	}
-	response, err := node.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusGone {
-		return fmt.Errorf("%w: %w", ErrUnknownBranch, err)
+	var r reply
+	response, err := node.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream", &r)
+	if hasStatus(err, http.StatusGone) {
+		return s.handleUnknownPosition(ctx, node, r, err)
 	}
 	if err != nil {
 		return err
@@ -257,6 +264,9 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 			err = m.addLine(lines.Bytes())
 		} else {
 			err = s.handle(m)
+			if err == nil && m.Event == EventStart && r.view.Known && !s.bare {
+				s.beginTrail(ctx, node, r.view.Settled.Height)
+			}
 			m = &Message{}
 		}
 		if err != nil {
@@ -265,6 +275,21 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		silence.Reset(maxSilence)
 	}
 	return passing(CodeUnreachable, "events of %s: %w", node.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+}
+
+// handleUnknownPosition returns why the connection to a node that lacks the stream's position has ended.
+func (s *subscription) handleUnknownPosition(ctx context.Context, node *Client, r reply, denial error) error {
+	if r.stale != "" {
+		return passing(CodeBehind, "the node at %s may not have block %d yet, because %s", node.base, s.at.Height, r.stale)
+	}
+	switch hasMoved, err := s.revertUnknown(ctx, node); {
+	case err != nil:
+		return err
+	case hasMoved:
+		s.received = true
+		return passing(CodeBehind, "the node at %s has another branch", node.base)
+	}
+	return fmt.Errorf("%w: %w", ErrUnknownBranch, denial)
 }
 
 // addLine parses a line of server-sent events (WHATWG HTML §9.2). Comments have no name.
@@ -311,6 +336,8 @@ func (s *subscription) handle(m *Message) error {
 	}
 	s.at, s.connected, s.names = e.At, true, nil
 	s.received = s.received || e.Kind != EventStart
+	s.hasStarted = true
+	s.followTrail(e)
 	if !s.yield(e) {
 		return errStopped
 	}

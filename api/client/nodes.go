@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/failover"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/apilist"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
@@ -26,8 +28,10 @@ const (
 // token, its password and what its proxy has said stay with it.
 type nodeList struct {
 	clients  []*Client
+	provers  []*prover // for each of them
 	selector *failover.Selector
-	prepare  func() error // gives the clients their settings, once
+	prepare  func() error               // gives the clients their settings, once
+	genesis  atomic.Pointer[chain.Hash] // of PreferChain, or nil
 }
 
 // newList returns the client of several nodes.
@@ -37,16 +41,30 @@ func newList(addresses []string) *Client {
 	for _, address := range addresses {
 		node := newSingle(address)
 		l.clients = append(l.clients, node)
+		l.provers = append(l.provers, &prover{turn: make(chan struct{}, 1)})
 		c.err = cmp.Or(c.err, node.err)
 	}
 	l.prepare = sync.OnceValue(c.prepareList)
 	l.selector = failover.New(failover.Config{
 		Nodes:    len(l.clients),
 		Probe:    func(ctx context.Context, node int) (failover.Report, error) { return l.clients[node].probe(ctx) },
-		Identify: func(ctx context.Context, node int) (chain.Hash, error) { return l.clients[node].identify(ctx) },
-		Unusable: c.warnOfUnusable,
-		IsFault:  isFault,
-		Changed:  func(s failover.State) { c.warn(Diagnosis{Code: CodeNodeChanged, Detail: l.describe(s).Detail}) },
+		Identify: func(ctx context.Context, node int) (failover.Report, error) { return l.clients[node].identify(ctx) },
+		Genesis:  func() chain.Hash { return *cmp.Or(l.genesis.Load(), &chain.Hash{}) },
+		BlockAt: func(ctx context.Context, node int, height uint64) (chain.Hash, error) {
+			return l.clients[node].blockAt(ctx, height)
+		},
+		Prove: func(ctx context.Context, node int) (failover.Proof, error) {
+			return l.provers[node].prove(ctx, l.clients[node])
+		},
+		Ancestor: func(ctx context.Context, node int, block chain.Cursor, height uint64) (chain.Hash, error) {
+			return l.clients[node].ancestor(ctx, block, height)
+		},
+		Recoveries:    func(node int) chainview.Recoveries { return l.clients[node].adoptedRecoveries() },
+		Unusable:      c.warnOfUnusable,
+		IsFault:       isFault,
+		IsUndelivered: func(err error) bool { return undelivered(err) || isLimited(err) },
+		Disputed:      func(d *failover.Dispute) { c.warn(Diagnosis{Code: CodeDisagreement, Detail: d.Describe(l.address)}) },
+		Changed:       func(s failover.State) { c.warn(Diagnosis{Code: CodeNodeChanged, Detail: l.describe(s).Detail}) },
 	})
 	return c
 }
@@ -67,6 +85,7 @@ func (c *Client) prepareList() error {
 	for i, node := range nodes {
 		node.HTTP = c.HTTP
 		node.Token = tokens[i]
+		node.trusted = c.trusted
 		node.onWarning.Store(new(c.warnUnlessCutOff))
 		if node.Token == "" {
 			node.localDir = c.localDir
@@ -97,15 +116,15 @@ func (c *Client) inUse() *Client {
 	return c.list.clients[c.list.selector.State().Node]
 }
 
-// nodeCall uses the plain client of one node. It returns the height of a settled block of which its caller learns, or 0.
-type nodeCall func(ctx context.Context, node *Client) (settled uint64, err error)
+// nodeCall uses the plain client of one node. It returns a settled block of which its caller learns, or zero.
+type nodeCall func(ctx context.Context, node *Client) (settled chain.Cursor, err error)
 
 // read runs a call that changes nothing at the node in use, and again at the next one if that node is left.
 func (c *Client) read(ctx context.Context, call nodeCall) error {
 	return c.route(ctx, (*failover.Selector).Read, call)
 }
 
-// write runs a call at the node in use, once.
+// write runs a call at the node in use, and again at the next one only if it has certainly not arrived.
 func (c *Client) write(ctx context.Context, call nodeCall) error {
 	return c.route(ctx, (*failover.Selector).Submit, call)
 }
@@ -119,7 +138,7 @@ func (c *Client) route(ctx context.Context, run func(*failover.Selector, context
 		return err
 	}
 	used := c.inUse()
-	err := run(c.list.selector, ctx, func(ctx context.Context, node int) (uint64, error) {
+	err := run(c.list.selector, ctx, func(ctx context.Context, node int) (chain.Cursor, error) {
 		used = c.list.clients[node]
 		return call(ctx, used)
 	})
@@ -127,61 +146,87 @@ func (c *Client) route(ctx context.Context, run func(*failover.Selector, context
 	if errors.Is(err, failover.ErrLeft) {
 		return &UnreachableError{URL: used.base, Err: err}
 	}
+	return c.list.translate(err)
+}
+
+// translate gives the errors of the selector their codes, and names the nodes by their addresses.
+func (l *nodeList) translate(err error) error {
+	if dispute, ok := errors.AsType[*failover.Dispute](err); ok {
+		return lasting(CodeDisagreement, "%s; ask their operators which one is the ledger, and name only its nodes", dispute.Describe(l.address))
+	}
+	if errors.Is(err, failover.ErrLags) {
+		return &codedError{err, CodeBehind, true}
+	}
 	return err
 }
 
+func (l *nodeList) address(node int) string { return l.clients[node].base }
+
+// rejectNode leaves the node in use because something that it has sent is invalid, and reports whether another
+// one has taken its place.
+func (c *Client) rejectNode(ctx context.Context, what string, invalid error) (hasChanged bool, err error) {
+	why := &badProofError{what, c.Redacted(), invalid}
+	if c.list == nil {
+		return false, why
+	}
+	return c.list.selector.Reject(ctx, why)
+}
+
 // fetchFromList is fetchOnce at the node in use.
-func (c *Client) fetchFromList(ctx context.Context, method, path string, body any) (raw []byte, pause time.Duration, err error) {
+func (c *Client) fetchFromList(ctx context.Context, method, path string, body any) (r reply, err error) {
 	if strings.HasPrefix(path, adminPath) {
-		return nil, 0, errOneNode
+		return reply{}, errOneNode
 	}
 	send := c.write
 	if method == http.MethodGet || path == verifyPath || path == explainPath {
 		send = c.read
 	}
-	err = send(ctx, func(ctx context.Context, node *Client) (settled uint64, err error) {
-		raw, pause, err = node.fetchOnce(ctx, method, path, body)
+	err = send(ctx, func(ctx context.Context, node *Client) (settled chain.Cursor, err error) {
+		r, err = node.fetchOnce(ctx, method, path, body)
 		if err == nil && path == statusPath {
-			settled = settledHeightIn(raw)
+			settled = settledBlockIn(r)
 		}
 		return settled, err
 	})
 	if err != nil {
-		return nil, pause, err
+		return reply{pause: r.pause}, err
 	}
-	return raw, pause, nil
+	return r, nil
 }
 
 var errOneNode = errors.New("this call acts on one particular node, but the client has several: make a client for that node")
 
-// isFault reports whether the error of a call is a reason to leave its node. A limit on requests
-// is none, because it passes and each node may have one. The probe finds a revoked token.
+// isFault reports whether the error of a call is a reason to leave its node. A limit on requests is one
+// only if it lasts, because each node may have such a limit.
 func isFault(err error) bool {
 	if away := awayOf(err); away != nil {
-		return away.status != http.StatusTooManyRequests
+		return away.status != http.StatusTooManyRequests || away.isLasting
 	}
-	return errors.As(err, new(*UnreachableError)) || CodeOf(err) == CodeBadProof || hasStatus(err, http.StatusInternalServerError)
+	switch CodeOf(err) {
+	case CodeBadProof, CodeNotANode, CodeRecovery:
+		return true
+	}
+	return isDenied(err) || errors.As(err, new(*UnreachableError)) || hasStatus(err, http.StatusInternalServerError)
 }
 
-// quickStatus is Status within probeTimeout.
-func (c *Client) quickStatus(ctx context.Context) (*Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+// identify asks a node for its status, within probeTimeout.
+func (c *Client) identify(ctx context.Context) (failover.Report, error) {
+	answers := &coverage{}
+	ctx, cancel := context.WithTimeout(answers.context(ctx), probeTimeout)
 	defer cancel()
-	return c.Status(ctx)
-}
-
-func (c *Client) identify(ctx context.Context) (chain.Hash, error) {
-	status, err := c.quickStatus(ctx)
+	status, err := c.Status(ctx)
 	if err != nil {
-		return chain.Hash{}, err
+		return failover.Report{}, err
 	}
-	return status.Genesis, nil
+	return failover.Report{
+		Genesis: status.Genesis, Validators: status.Final != nil, Settled: status.settledBlock(answers.view()), Recoveries: c.adoptedRecoveries(),
+	}, nil
 }
 
 // probe asks a node whether it is up to date. A node that is silently cut off learns that only by asking
 // the validators, which takes longer than a node may need for its status.
 func (c *Client) probe(ctx context.Context) (report failover.Report, err error) {
-	status, err := c.quickStatus(ctx)
+	report, err = c.identify(ctx)
 	if err != nil {
 		return report, err
 	}
@@ -191,7 +236,6 @@ func (c *Client) probe(ctx context.Context) (report failover.Report, err error) 
 	if err != nil {
 		return report, err
 	}
-	report = failover.Report{Genesis: status.Genesis, Settled: status.settledHeight()}
 	if why != "" {
 		report.Behind = passing(CodeBehind, "it may lack the latest records, because %s", why)
 	}
@@ -220,10 +264,14 @@ func (l *nodeList) describe(s failover.State) Diagnosis {
 	if s.Why == nil {
 		return Diagnosis{}
 	}
-	code := cmp.Or(CodeOf(s.Why), CodeNotANode)
+	why := s.Why.Error()
+	code := cmp.Or(CodeOf(l.translate(s.Why)), CodeNotANode)
+	if dispute, ok := errors.AsType[*failover.Dispute](s.Why); ok {
+		why = dispute.Describe(l.address)
+	}
 	if errors.Is(s.Why, failover.ErrSlow) {
 		code = CodeTimeout
 	}
-	detail := fmt.Sprintf("changed from the node at %s to the one at %s: %v", l.clients[s.Left].base, l.clients[s.Node].base, s.Why)
+	detail := fmt.Sprintf("changed from the node at %s to the one at %s: %s", l.clients[s.Left].base, l.clients[s.Node].base, why)
 	return Diagnosis{Code: code, Detail: detail}
 }

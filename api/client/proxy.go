@@ -33,6 +33,8 @@ type awayError struct {
 	pause  time.Duration // of the header Retry-After
 	until  time.Time     // the end of the pause
 	detail string        // set if the node itself is busy
+
+	isLasting bool // the proxy has limited such requests for long, or is going to
 }
 
 func (e *awayError) Error() string {
@@ -100,6 +102,7 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		pause = min(pause, maxProxyPause)
 		away := &awayError{status: status, pause: pause, until: time.Now().Add(pause)}
+		away.isLasting = pause >= lastingLimit || c.limits.haveLasted(resp.Request)
 		if p.Code == "busy" {
 			away.detail = p.Detail
 		}
@@ -186,7 +189,7 @@ func (c *Client) repeat(ctx context.Context, method string, try func() error) er
 		if p.report != nil && away.status != http.StatusTooManyRequests {
 			p.report(err)
 		}
-		if !sleep(ctx, wait) {
+		if !sleep(ctx, c.boundPause(wait)) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}

@@ -29,10 +29,11 @@ var errNoCertificate = errors.New("it lacks the certificate that was asked for")
 
 // receipt returns a verified receipt. If the query asks for a final one, it has a certificate.
 func (c *Client) receipt(ctx context.Context, id chain.Hash, query url.Values) (r *chain.Receipt, err error) {
-	err = c.read(ctx, func(ctx context.Context, node *Client) (settled uint64, err error) {
+	err = c.read(ctx, func(ctx context.Context, node *Client) (settled chain.Cursor, err error) {
 		r, err = c.receiptFrom(ctx, node, id, query)
 		if err == nil && r.Finality != nil {
-			settled = r.Tip.Height
+			settled = r.Tip.Cursor()
+			node.highWater.raise(&r.Tip)
 		}
 		return settled, err
 	})
@@ -61,7 +62,7 @@ func (c *Client) receiptFrom(ctx context.Context, node *Client, id chain.Hash, q
 	if r.Finality == nil && query.Has("final") {
 		return nil, bad(errNoCertificate)
 	}
-	if r.Finality == nil && r.Writer == nil {
+	if r.Finality == nil && r.Writer == nil && !c.mayNeedWriter(r) {
 		return r, nil
 	}
 	invalid, err := c.verify(ctx, node, r)
@@ -71,7 +72,16 @@ func (c *Client) receiptFrom(ctx context.Context, node *Client, id chain.Hash, q
 	if err != nil {
 		return nil, err
 	}
+	if err := node.noteProvedRecoveries(r.Finality.Recoveries()); err != nil {
+		return nil, err
+	}
 	return r, nil
+}
+
+// mayNeedWriter is false if a receipt needs no proof of its writer, as far as the client knows its chain.
+func (c *Client) mayNeedWriter(r *chain.Receipt) bool {
+	known := c.verifier.Load()
+	return r.Transaction.To != chain.RegisterAddress && (known == nil || known.Rules().Params.Organisations != nil)
 }
 
 // verify returns why the signatures of a receipt are invalid, or else why the node has not given its
@@ -106,6 +116,9 @@ func (c *Client) useRules(rules *chain.Rules) *receiptcheck.Verifier {
 
 // warnOfRecoveries reports each recovery of a receipt once. It has no signatures, so a node could invent one.
 func (c *Client) warnOfRecoveries(r *chain.Receipt) {
+	if c.trusted != nil { // The user has named each of them.
+		return
+	}
 	for _, hash := range r.Finality.Recoveries() {
 		if _, warned := c.recoveries.LoadOrStore(hash, struct{}{}); !warned {
 			c.warn(Diagnosis{Code: CodeRecovery, Detail: fmt.Sprintf(

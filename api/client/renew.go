@@ -9,17 +9,19 @@ import (
 
 // RenewReceipt returns a receipt of the same transaction that is valid at the node. That is held itself,
 // unless a recovery or a reorg has given up its block or the later block to which it leads, or its
-// certificate is damaged. It returns nil if the node's chain does not have the transaction, and an error with
-// [CodeBehind] if the node is behind and may not have it yet. Otherwise it waits like WaitForReceipt.
+// certificate is damaged. It returns nil if the node's chain does not have the transaction, and the error
+// of IsLost if that is not certain. Otherwise it waits like WaitForReceipt.
 func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
 	id := chain.NewTransaction(held.Transaction).ID()
 	switch status, err := c.Transaction(ctx, id); {
 	case err != nil:
 		return nil, err
-	case status.Lag() != "":
-		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", c.Redacted(), id, status.Behind)
-	case status.Included == nil:
+	case status.Pending != nil:
 		return nil, nil
+	case status.Included == nil:
+		if isLost, err := c.IsLost(ctx, id); isLost || err != nil {
+			return nil, err
+		}
 	}
 	current, err := c.WaitForReceipt(ctx, id, nil)
 	switch {

@@ -80,6 +80,9 @@ func newSender(c *Client, from chain.Address, cfg SenderConfig) *Sender {
 	cfg.RetryFor = cmp.Or(cfg.RetryFor, 30*time.Second)
 	s := &Sender{client: c, from: from, cfg: cfg, wake: make(chan struct{}, 1)}
 	s.patient = patient
+	if cfg.Genesis != (chain.Hash{}) {
+		c.PreferChain(cfg.Genesis)
+	}
 	s.driver = driver{Sender: s, batchSize: maxBatch}
 	return s
 }
@@ -225,6 +228,8 @@ type item struct {
 	accepted time.Time  // when the node took it, while its receipt is expected; otherwise zero
 	offered  chain.Hash // the tip when it was last submitted again
 	tries    int        // refusals that count towards maxTries
+
+	postponed time.Time // since when it waits for the other nodes of a list, or zero
 
 	subject  string // of want, or ""
 	compared bool   // once with a subject: this round has compared it with the last record about that

@@ -33,19 +33,22 @@ type driver struct {
 	revokedBy   uint64 // a height at which the key was seen to be revoked, or 0
 	scanned     scan   // what settle has last read
 	overload    overload
+	doubt       doubt
+	gap         gap
 	warned      string       // the last warning about stranded payments
 	failed      bool         // the last round has
 	gatherUntil time.Time    // when the next batch of expected items is due
 	expecting   *expectation // or nil
 
 	// Of the current round:
-	items   []*item
-	status  *Status
-	account *Account       // read after status if the round decides anything, and under the lock if it signs
-	fees    map[int]uint64 // the lowest that the node accepts, by size
-	delay   error          // why something has to be tried again
-	again   bool           // the next round need not wait
-	untidy  bool           // tidy is due as soon as the callers have their results
+	items          []*item
+	status         *Status
+	account        *Account       // read after status if the round decides anything, and under the lock if it signs
+	accountSettled uint64         // the settled height in the answer that had account
+	fees           map[int]uint64 // the lowest that the node accepts, by size
+	delay          error          // why something has to be tried again
+	again          bool           // the next round need not wait
+	untidy         bool           // tidy is due as soon as the callers have their results
 }
 
 // lockWait is how long a round waits for the outbox.
@@ -182,7 +185,7 @@ func (d *driver) round(ctx context.Context) error {
 		defer d.box.Unlock()
 		return d.submitAfter(ctx, d.lookOnce)
 	}
-	steps := []step{d.look, d.settle, d.settleRevoked}
+	steps := []step{d.look, d.settle, d.settleRevoked, d.watchGap}
 	if len(d.items) > 1 { // a long search runs without the lock of the outbox
 		steps = append(steps, d.reuseFromNode)
 	}
@@ -211,7 +214,7 @@ func (d *driver) submitAfter(ctx context.Context, look step) error {
 	if err := look(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
-	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.warnOfRelease, d.resubmit, d.submitNew)
+	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.postponeEarlier, d.raiseFees, d.warnOfRelease, d.resubmit, d.fillGap, d.submitNew)
 	if safefile.InUse(err) {
 		return &codedError{err, CodeOutbox, true}
 	}
@@ -223,9 +226,9 @@ func (d *driver) isQuiet() bool {
 	return !slices.ContainsFunc(d.items, func(it *item) bool { return !it.expected() })
 }
 
-// hasSubmissions reports whether the node lacks an item.
+// hasSubmissions reports whether the node lacks an item, or a transaction before one.
 func (d *driver) hasSubmissions() bool {
-	return slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) })
+	return d.isGapDue() || slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) })
 }
 
 // step is a part of a round.
@@ -260,6 +263,9 @@ func (d *driver) connect(ctx context.Context) (err error) {
 		return err
 	}
 	d.box = outbox.New(d.boxDir(d.rules), d.rules)
+	if d.client.list != nil && !hasValidators(d.rules) {
+		d.box.RememberDepartures()
+	}
 	return nil
 }
 
@@ -281,24 +287,41 @@ func (d *driver) checkNode(ctx context.Context) error {
 	case d.account.Nonce >= mark.Nonce:
 		return nil
 	}
-	// The node is behind, unless the chain was started again from its genesis or rolled back.
-	restarted := s.TipTimestamp > mark.Time || s.Peers == 0 && s.Mining
-	if s.Final != nil {
-		final, err := d.client.Headers(ctx, s.Final.Height, 1)
-		if err != nil {
-			return err
-		}
-		restarted = len(final) == 1 && final[0].Timestamp > mark.Time
+	restarted, err := d.hasLeftMark(ctx, mark)
+	if err != nil {
+		return err
 	}
 	if restarted {
 		d.settled = 0
 		return d.box.Clear()
 	}
-	err := passing(CodeBehind, "the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.Redacted())
+	err = passing(CodeBehind, "the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.Redacted())
 	if d.cfg.Dir != "" {
 		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir(d.rules))
 	}
 	return err
+}
+
+// hasLeftMark reports whether an account below the outbox's mark means that the chain was started again from
+// its genesis or rolled back. Otherwise the node is behind. The status and the account may have come from
+// different nodes, so the nonce is read again, from a node that has at least the settled block of the status.
+func (d *driver) hasLeftMark(ctx context.Context, mark outbox.Mark) (bool, error) {
+	s := d.status
+	answers := &coverage{key: d.from, height: s.settledHeight()}
+	lag, err := d.client.behind(answers.context(ctx))
+	view := answers.view()
+	switch {
+	case err != nil || view.HasNonce && view.Nonce >= mark.Nonce:
+		return false, err
+	case view.Known && lag == "" && view.Recoveries != mark.Recoveries:
+		return true, nil
+	case s.Final == nil && view.Known:
+		return view.Timestamp > mark.Time || s.Peers == 0 && s.Mining, nil
+	case s.Final == nil:
+		return s.TipTimestamp > mark.Time || s.Peers == 0 && s.Mining, nil
+	}
+	final, err := d.client.Headers(ctx, s.Final.Height, 1)
+	return len(final) == 1 && final[0].Timestamp > mark.Time, err
 }
 
 // isFarBehind reports whether the node is catching up with more than a few blocks. Under rules 2 those can come

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -33,9 +34,19 @@ func (d *driver) readStatus(ctx context.Context) error {
 }
 
 func (d *driver) readAccount(ctx context.Context) (err error) {
-	d.account, err = d.client.Account(ctx, d.from)
+	d.account, d.accountSettled, err = d.fetchAccount(ctx)
 	return err
 }
+
+// fetchAccount also returns a height up to which the node that has answered had settled its blocks.
+func (d *driver) fetchAccount(ctx context.Context) (_ *Account, settled uint64, _ error) {
+	answers := &coverage{}
+	account, err := d.client.Account(answers.context(ctx), d.from)
+	return account, answers.settledHeight(math.MaxUint64), err
+}
+
+// coveringKey returns the coverage of a search among the key's transactions below a nonce.
+func (d *driver) coveringKey(nonce uint64) *coverage { return &coverage{key: d.from, nonce: nonce} }
 
 func (d *driver) readFee(ctx context.Context) error {
 	_, err := d.lowestFee(ctx, int(d.rules.Params.MaxBlockBytes))
@@ -54,11 +65,13 @@ func (d *driver) checkLook() error {
 // and searches for SendOptions.Once with the account of look.
 func (d *driver) lookAgain(ctx context.Context) error {
 	var account *Account
+	var settled uint64
 	err := together(ctx, d.reuseFromNode, d.readFee, func(ctx context.Context) (err error) {
-		account, err = d.client.Account(ctx, d.from)
+		account, settled, err = d.fetchAccount(ctx)
 		return err
 	})
 	d.account = account
+	d.accountSettled = settled
 	return err
 }
 
@@ -111,7 +124,10 @@ func (d *driver) isAbsent(ctx context.Context, data string, nonce uint64) (bool,
 	for i, data := range spellings {
 		steps[i] = func(ctx context.Context) error {
 			found := false
-			complete, err := d.lookUp(ctx, data, func(*chain.Transaction, Location) { found = true })
+			complete, err := d.lookUp(d.coveringKey(nonce).context(ctx), data, func(*chain.Transaction, Location) { found = true })
+			if CodeOf(err) == CodeBehind { // The ordinary search goes by the nonce that the node has now.
+				return nil
+			}
 			absent[i] = complete && !found
 			return err
 		}

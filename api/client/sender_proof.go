@@ -13,8 +13,9 @@ import (
 
 // inclusion is a transaction of the key that the node says is in its chain.
 type inclusion struct {
-	tx *chain.Transaction
-	at Location
+	tx      *chain.Transaction
+	at      Location
+	settled uint64 // the settled height in the answer that has it
 }
 
 // verifyOthers checks that the key has signed the included transactions that the driver does not hold.
@@ -33,11 +34,8 @@ func (d *driver) verifyOthers(ctx context.Context, included []inclusion) error {
 	if invalid == nil {
 		return nil
 	}
-	changes := d.client.Failover().Changes
-	err := d.client.write(ctx, func(_ context.Context, node *Client) (uint64, error) { // A client of several nodes leaves this one.
-		return 0, &badProofError{"a transaction in the history of this key", node.base, invalid}
-	})
-	if d.client.Failover().Changes > changes {
+	hasChanged, err := d.client.rejectNode(ctx, "a transaction in the history of this key", invalid)
+	if hasChanged {
 		return errNoProofYet
 	}
 	return err

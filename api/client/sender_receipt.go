@@ -101,6 +101,6 @@ func (d *driver) noteSettled(ctx context.Context, tx *chain.Transaction, r *chai
 	defer d.driving.Unlock()
 	if d.box != nil && d.box.Lock(ctx, 0) == nil {
 		defer d.box.Unlock()
-		_ = d.box.Prune(outbox.Mark{Nonce: tx.Nonce + 1, Time: r.Tip.Timestamp})
+		_ = d.box.Prune(outbox.Mark{Nonce: tx.Nonce + 1, Time: r.Tip.Timestamp, Recoveries: d.client.adoptedRecoveries()})
 	}
 }

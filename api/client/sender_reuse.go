@@ -38,8 +38,9 @@ func (m matches) add(tx *chain.Transaction, state SendState, at Location) {
 func (d *driver) reuseFromNode(ctx context.Context) error {
 	items := d.filter(func(it *item) bool { return it.once && it.subject == "" && it.unsigned() && !it.looked })
 	found := matchesFor(items)
+	answers := d.coveringKey(d.account.Nonce)
 	if len(items) > 0 && d.account.Pending > 0 {
-		pending, err := d.client.pendingOf(ctx, d.from)
+		pending, err := d.pending(ctx, answers)
 		if err != nil {
 			return err
 		}
@@ -47,7 +48,15 @@ func (d *driver) reuseFromNode(ctx context.Context) error {
 			found.add(tx, SendPending, Location{})
 		}
 	}
-	return d.adopt(ctx, items, found)
+	return d.adopt(ctx, items, found, answers)
+}
+
+// pending returns the key's transactions in the mempool. What has left it for a block by then is covered
+// by the later answers of the same search.
+func (d *driver) pending(ctx context.Context, answers *coverage) ([]*chain.Transaction, error) {
+	answers.requirePending(d.account.NextNonce)
+	defer answers.requirePending(0)
+	return d.client.pendingOf(answers.context(ctx), d.from)
 }
 
 // reuse searches the outbox and the latest blocks, just before items with SendOptions.Once are
@@ -58,11 +67,11 @@ func (d *driver) reuse(ctx context.Context) error {
 	for _, e := range d.box.Entries() {
 		found.add(e.Transaction, SendUnknown, Location{})
 	}
-	return d.adopt(ctx, items, found)
+	return d.adopt(ctx, items, found, d.coveringKey(d.account.Nonce))
 }
 
 // adopt adds the matches in the chain to found, and gives each item its match.
-func (d *driver) adopt(ctx context.Context, items []*item, found matches) error {
+func (d *driver) adopt(ctx context.Context, items []*item, found matches, answers *coverage) error {
 	checked := uint64(math.MaxUint64)
 	for _, it := range items {
 		// A search is still complete if the key has got no transaction since just before it.
@@ -71,7 +80,7 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 		}
 	}
 	if checked < math.MaxUint64 {
-		if err := d.searchChain(ctx, checked, found); err != nil {
+		if err := d.searchChain(ctx, checked, found, answers); err != nil {
 			return err
 		}
 	}
@@ -85,7 +94,7 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 	for _, it := range items {
 		it.looked, it.searched = true, d.account
 		if d.account.Nonce > 0 { // otherwise nothing was read, and the status may be newer than the account
-			it.checked = d.settledHeight()
+			it.checked = min(d.settledHeight(), d.accountSettled)
 		}
 		switch match := found[it.normal].Sent; {
 		case match.State == SendRecorded && behind != "":
@@ -101,12 +110,13 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 
 // searchChain finds the earliest matches above a height. It reads the key's history, unless a
 // request for each record takes fewer.
-func (d *driver) searchChain(ctx context.Context, height uint64, found matches) error {
+func (d *driver) searchChain(ctx context.Context, height uint64, found matches, answers *coverage) error {
 	if d.account.Nonce == 0 && d.account.Pending == 0 { // a pending one may have left the pool since
 		return nil
 	}
+	ctx = answers.context(ctx)
 	visit := func(tx *chain.Transaction, at Location) {
-		if at.Height <= d.settledHeight() {
+		if at.Height <= answers.settledHeight(d.settledHeight()) {
 			found.add(tx, SendRecorded, at)
 		} else {
 			found.add(tx, SendPending, Location{})

@@ -38,7 +38,10 @@ func (d *driver) settle(ctx context.Context) error {
 	}
 	d.scanned = scan{}
 	var included []inclusion
-	err := d.historyFromNonce(ctx, now.lowest, func(tx *chain.Transaction, at Location) { included = append(included, inclusion{tx, at}) })
+	answers := d.coveringKey(d.account.Nonce)
+	err := d.historyFromNonce(answers.context(ctx), now.lowest, func(tx *chain.Transaction, at Location) {
+		included = append(included, inclusion{tx, at, answers.settledHeight(now.height)})
+	})
 	if err != nil {
 		return err
 	}
@@ -48,36 +51,46 @@ func (d *driver) settle(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	isComplete := true // The same question would get the same answer until the chain changes.
 	for _, in := range included {
-		settled := in.at.Height <= height
+		settled := in.at.Height <= min(height, in.settled)
+		isComplete = isComplete && in.settled == now.height
 		if settled {
 			d.settled = max(d.settled, in.tx.Nonce+1)
 		}
 		for _, it := range byNonce[in.tx.Nonce] {
-			d.decide(it, in.tx, in.at, settled)
+			if doubt := d.decide(ctx, it, in, settled); doubt != nil {
+				d.delay = doubt
+				isComplete = false
+			}
 		}
 	}
-	if d.settled <= now.lowest {
+	if d.settled <= now.lowest && isComplete {
 		d.scanned = now
 	}
 	d.blocks = slices.DeleteFunc(d.blocks, func(b *chain.Block) bool { return b.Height <= height })
 	return nil
 }
 
-// decide updates an item whose nonce a block has given to winner.
-func (d *driver) decide(it *item, winner *chain.Transaction, at Location, settled bool) {
+// decide updates an item whose nonce a block has given to a transaction. If that is another one, but the
+// item may have won at another node, it returns that doubt.
+func (d *driver) decide(ctx context.Context, it *item, in inclusion, settled bool) (doubt error) {
 	if !it.inFlight() {
-		return
+		return nil
 	}
+	winner, at := in.tx, in.at
 	same := winner.Data == it.want.Data && winner.To == it.want.To && winner.Amount == it.want.Amount
 	journalled := it.hasJournal() && d.mayReplace(it, winner) // its journal gives no record to two requests
 	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || journalled || d.isReplacement(d.rules, winner))
+	if !won && settled {
+		doubt = d.checkLost(ctx, it.Transaction.ID())
+	}
 	switch {
 	case won && settled:
 		d.set(it, Sent{State: SendRecorded, Transaction: winner, Location: at, Reused: it.Reused})
 	case won:
 		d.setState(it, SendPending)
-	case !settled:
+	case !settled || doubt != nil:
 		d.setState(it, SendUnknown)
 	case same && d.mayReplace(it, winner):
 		d.refuse(it, fmt.Errorf("transaction %s has the nonce and the data of yours, with a higher fee; if you have replaced yours with it, you are done, and otherwise send yours again", winner.ID()))
@@ -88,6 +101,7 @@ func (d *driver) decide(it *item, winner *chain.Transaction, at Location, settle
 	default:
 		d.set(it, Sent{})
 	}
+	return doubt
 }
 
 // history visits the key's transactions in the chain, the latest first, above a height and down to
@@ -129,7 +143,7 @@ func (d *driver) prune(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s.Included != nil && s.Included.Height <= d.settledHeight() {
+		if s.Included != nil && s.Included.Height <= d.settledHeight() && s.settled(hasValidators(d.rules)) {
 			d.settled = tx.Nonce + 1
 			break
 		}
@@ -147,5 +161,5 @@ func (d *driver) tidy(ctx context.Context) {
 }
 
 func (d *driver) mark() outbox.Mark {
-	return outbox.Mark{Nonce: d.settled, Time: max(d.status.TipTimestamp, d.settledAt)}
+	return outbox.Mark{Nonce: d.settled, Time: max(d.status.TipTimestamp, d.settledAt), Recoveries: d.client.adoptedRecoveries()}
 }

@@ -69,8 +69,9 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 			last.add(e.Transaction, SendUnknown, Location{})
 		}
 	}
+	answers := d.coveringKey(d.account.Nonce)
 	if d.account.Pending > 0 {
-		pending, err := d.client.pendingOf(ctx, d.from)
+		pending, err := d.pending(ctx, answers)
 		if err != nil {
 			return nil, "", err
 		}
@@ -78,8 +79,9 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 			last.add(tx, SendPending, Location{})
 		}
 	}
+	ctx = answers.context(ctx)
 	visit := func(tx *chain.Transaction, at Location) {
-		if at.Height <= d.settledHeight() {
+		if at.Height <= answers.settledHeight(d.settledHeight()) {
 			last.add(tx, SendRecorded, at)
 		} else {
 			last.add(tx, SendPending, Location{})

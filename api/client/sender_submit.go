@@ -94,8 +94,7 @@ func (d *driver) resubmit(ctx context.Context) error {
 			}
 		}
 	}
-	d.account, err = d.client.Account(ctx, d.from)
-	return err
+	return d.readAccount(ctx)
 }
 
 // submitNew signs and submits the next batch. A record is in the outbox before it leaves the

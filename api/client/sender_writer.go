@@ -68,7 +68,7 @@ func (d *driver) settleRevoked(ctx context.Context) error {
 	if height := d.account.Writer.Revoked; height > 0 {
 		d.revokedBy = height
 	}
-	if d.revokedBy <= d.settledHeight() {
+	if d.revokedBy <= min(d.settledHeight(), d.accountSettled) {
 		for _, it := range dropped {
 			d.refuse(it, fmt.Errorf("transaction %s is not recorded, because %w", it.Transaction.ID().Short(), &RevokedError{why}))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 // Status is the status of a node, GET /v1/status.
@@ -82,13 +83,24 @@ func (s *Status) settledHeight() uint64 {
 	return s.Height - min(s.Height, SettledConfirmations-1)
 }
 
-// settledHeightIn is settledHeight for the JSON of a status. It returns 0 for other input.
-func settledHeightIn(raw []byte) uint64 {
-	var s Status
-	if json.Unmarshal(raw, &s) != nil {
-		return 0
+// settledBlock returns the block at settledHeight. Without validators, only the view of the same answer has its hash.
+func (s *Status) settledBlock(view chainview.View) chain.Cursor {
+	switch {
+	case s.Final != nil:
+		return *s.Final
+	case view.Settled.Height == s.settledHeight():
+		return view.Settled
 	}
-	return s.settledHeight()
+	return chain.Cursor{Height: s.settledHeight()}
+}
+
+// settledBlockIn is settledBlock for a reply with a status. It returns zero for other input.
+func settledBlockIn(r reply) chain.Cursor {
+	var s Status
+	if json.Unmarshal(r.raw, &s) != nil {
+		return chain.Cursor{}
+	}
+	return s.settledBlock(r.view)
 }
 
 // CheckComplete returns an error if the node has only a part of the chain, and otherwise nil. The error
@@ -123,9 +135,9 @@ type Health struct {
 
 // Ready returns whether the node is ready, with each check. It is no error if it is not.
 func (c *Client) Ready(ctx context.Context) (health *Health, err error) {
-	err = c.read(ctx, func(ctx context.Context, node *Client) (_ uint64, err error) {
+	err = c.read(ctx, func(ctx context.Context, node *Client) (none chain.Cursor, err error) {
 		health, err = node.ready(ctx)
-		return 0, err
+		return none, err
 	})
 	return health, err
 }

@@ -19,8 +19,9 @@ const (
 	CodeRecovery         Code = "recovery"          // a receipt depends on a recovery, which no signature proves
 )
 
-// OnWarning sets a function that learns of the events that have the codes above, and when Events waits for
-// a node that is behind. Any call may run it, so it must be safe for concurrent use.
+// OnWarning sets a function that learns of the events that have the codes above, of a disagreement among
+// the nodes that does not stop the client, and when Events waits for a node that is behind. Any call may run
+// it, so it must be safe for concurrent use.
 // OnWarning returns the function that it replaces, or nil.
 func (c *Client) OnWarning(warn func(Diagnosis)) (previous func(Diagnosis)) {
 	if before := c.onWarning.Swap(&warn); before != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
@@ -200,7 +201,7 @@ func (o *options) quietClientAt(url string) *client.Client {
 // apiTransport keeps enough connections for the requests that a command makes at the same time. A new
 // one costs a round trip.
 var apiTransport = sync.OnceValue(func() http.RoundTripper {
-	t := http.DefaultTransport.(*http.Transport).Clone()
+	t := apitransport.New(http.DefaultTransport.(*http.Transport))
 	t.MaxIdleConnsPerHost = 8
 	return t
 })

@@ -314,7 +314,11 @@ func (o *options) client() (*client.Client, error) {
 	if err := o.env.checkTokens(address); err != nil {
 		return nil, err
 	}
-	return o.clientAt(address), nil
+	api := o.clientAt(address)
+	if o.genesisFile != "" {
+		api.PreferChain(genesisHash(o.node.Params))
+	}
+	return api, nil
 }
 
 func errNoNode(dir string) error {

@@ -83,8 +83,13 @@ func (l *listing) isInChain(ctx context.Context, path string, r *chain.Receipt) 
 				return false, notYet(l.node, fmt.Sprintf("block %d of %s", r.Tip.Height, path), why)
 			}
 		}
-		if len(headers) == 0 || headers[0].Hash != r.Tip.Hash {
+		if err != nil {
 			return false, err
+		}
+		if len(headers) == 0 || headers[0].Hash != r.Tip.Hash { // The answers above may be from different nodes.
+			if isGivenUp, err := l.node.IsGivenUp(ctx, r.Tip.Cursor()); isGivenUp || err != nil {
+				return false, err
+			}
 		}
 	}
 	l.checkedTip = r.Tip.Hash

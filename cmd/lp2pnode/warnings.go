@@ -88,7 +88,7 @@ func (w *nodeWarnings) cutOff() string {
 func logWarnings(node *client.Client, log *slog.Logger) {
 	printWarning := node.OnWarning(nil)
 	node.OnWarning(func(d client.Diagnosis) {
-		if d.Code == client.CodeNodeChanged || d.Code == client.CodeNodeUnusable || d.Code == client.CodeRecovery {
+		if slices.Contains([]client.Code{client.CodeNodeChanged, client.CodeNodeUnusable, client.CodeDisagreement, client.CodeRecovery}, d.Code) {
 			log.Warn(d.Detail, "code", d.Code)
 		} else if printWarning != nil {
 			printWarning(d)

@@ -65,6 +65,9 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 		return nil, errorf(taken.Code, "%w; it is not signed for chain %s", taken.Err, rules.Params.ChainID)
 	}
 	current, err := r.node.RenewReceipt(ctx, earlier)
+	if code := client.CodeOf(err); code == client.CodeDisagreement || code == client.CodeRecovery { // The file is not at fault.
+		return nil, err
+	}
 	if err != nil && client.CodeOf(err) != client.CodeBehind { // the Sender waits for a node that is behind
 		return nil, errorf(taken.Code, "%w; the node does not confirm it: %w", taken.Err, err)
 	}

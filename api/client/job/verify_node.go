@@ -106,7 +106,19 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 		}
 	}
 	node.RecordBlock, err = hashAt(ctx, c, r.Header.Height)
+	node.Final = node.Final && !isUnconfirmed(ctx, c, &r.Tip, node.Block)
+	node.RecordFinal = node.RecordFinal && !isUnconfirmed(ctx, c, &r.Header, node.RecordBlock)
 	return node, err
+}
+
+// isUnconfirmed reports whether a node has named another block in place of a header, but no single answer
+// shows that the header is given up. The status may have come from another node than that block.
+func isUnconfirmed(ctx context.Context, c *client.Client, h *chain.Header, named chain.Hash) bool {
+	if named == h.Hash || named == (chain.Hash{}) {
+		return false
+	}
+	isGivenUp, err := c.IsGivenUp(ctx, h.Cursor())
+	return !isGivenUp && (err == nil || client.CodeOf(err) == client.CodeBehind)
 }
 
 // statusFor returns the status of a node. If the receipt is ahead of the node, it first lets the node

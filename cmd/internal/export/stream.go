@@ -212,6 +212,9 @@ func (s *Stream) findPosition(ctx context.Context, settled chain.Cursor) (bool, 
 			return false, nil
 		}
 	}
+	if isGivenUp, err := s.Node.IsGivenUp(ctx, s.After.cursor()); !isGivenUp { // The answers above may be from different nodes.
+		return false, err
+	}
 	return false, fmt.Errorf("block %d of position %s %w at %s", s.After.Height, s.After, ErrGivenUp, s.Node.Redacted())
 }
 

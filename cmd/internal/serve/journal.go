@@ -108,13 +108,6 @@ func (j *journal) begin(key, digest, lost chain.Hash) {
 	j.open[key] = entry{Request: key, Digest: digest, Lost: lost}
 }
 
-// lostBy returns the record that an open request key has lost, or zero.
-func (j *journal) lostBy(key chain.Hash) chain.Hash {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.open[key].Lost
-}
-
 // Signed implements sendhook.Journal.
 func (j *journal) Signed(batch []sendhook.Signed) error {
 	j.mu.Lock()
@@ -143,8 +136,15 @@ func (j *journal) finish(claims ...claim) []error {
 	now := j.now().Unix()
 	for i, c := range claims {
 		errs[i] = j.checkOwner(c)
+		var entries []entry
 		if errs[i] == nil {
-			e := entry{Request: c.key, Digest: j.open[c.key].Digest, ID: c.id, Time: now}
+			entries, errs[i] = j.lostEntries(c.key, now)
+		}
+		if errs[i] != nil {
+			continue
+		}
+		// The lost records come first. If a crash cuts the write, the key is still open and names the last one.
+		for _, e := range append(entries, entry{Request: c.key, Digest: j.open[c.key].Digest, ID: c.id, Time: now}) {
 			lines = e.appendTo(lines)
 			j.set(e)
 		}

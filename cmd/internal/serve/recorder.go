@@ -115,7 +115,7 @@ func (rec *recorder) record(ctx context.Context, key, digest chain.Hash, data st
 		if err == nil || ctx.Err() != nil || lost != (chain.Hash{}) {
 			return receipt, err
 		}
-		if isLost, unknown := rec.isLost(ctx, tx.id); !isLost {
+		if isLost, unknown := rec.node.IsLost(ctx, tx.id); !isLost {
 			return nil, cmp.Or(unknown, err)
 		}
 		lost = tx.id

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -73,6 +75,28 @@ func TestRepeatRecordsAgainWhatTheChainHasLost(t *testing.T) {
 	w.wantRecords(3)
 }
 
+func TestRepeatReturnsTheFirstRecordIfItsHistoryPrevailsAfterAll(t *testing.T) {
+	tier.Need(t, tier.Faults)
+	w := newWorld(t, nil)
+	first := w.atNode(w.post("k", `{"text":"one"}`))
+	other := w.blankNode(true)
+	if _, err := client.NewSender(other.Client(), w.key.Private(), client.SenderConfig{}).Record(t.Context(), "takes the nonce"); err != nil {
+		t.Fatal(err)
+	}
+	w.useNode(other)
+	if second := w.valid(w.post("k", `{"text":"one"}`)).ID(); second == first {
+		t.Fatal("want another record in the other history")
+	}
+	w.between.Store(nil)
+	w.stop()
+	w.cfg.Node = client.New(w.cfg.Node.URL())
+	w.start()
+	if got := w.atNode(w.post("k", `{"text":"one"}`)); got != first {
+		t.Errorf("want record %s, got %s", first, got)
+	}
+	w.wantRecords(1)
+}
+
 func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
 	tier.Need(t, tier.Faults)
 	w := newWorld(t, nil)
@@ -81,7 +105,23 @@ func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
 	w.useNode(behind)
 	w.wantProblem(w.post("k", `{"text":"one"}`), http.StatusServiceUnavailable, "not_final")
 
-	// Now the node does not know that it is behind, and takes a transaction before it catches up.
+	// A load balancer sends some of the requests to that node, and the others to one that is up to date.
+	for _, isCurrent := range []func(*http.Request) bool{
+		func(r *http.Request) bool { return r.URL.Path == "/v1/records" },
+		func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/v1/transactions/") },
+	} {
+		w.between.Store(new(func(out http.ResponseWriter, r *http.Request, current http.Handler) {
+			if isCurrent(r) {
+				current.ServeHTTP(out, r)
+			} else {
+				behind.ServeHTTP(out, r)
+			}
+		}))
+		w.wantProblem(w.post("k", `{"text":"one"}`), http.StatusServiceUnavailable, "not_final")
+	}
+
+	// Now the node neither knows that it is behind nor sends its height, like an earlier release, and
+	// takes a transaction before it catches up.
 	w.stop()
 	w.start()
 	var submitted atomic.Bool
@@ -90,8 +130,16 @@ func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
 		case submitted.Load(), r.URL.Path == "/v1/records":
 			current.ServeHTTP(out, r)
 		default:
-			behind.ServeHTTP(out, r)
+			if r.URL.Path == "/v1/events" { // A recorder cannot stream.
+				panic(http.ErrAbortHandler)
+			}
+			r.Header.Set(client.ConfirmHeader, "no")
+			answer := httptest.NewRecorder()
+			behind.ServeHTTP(answer, r)
 			submitted.CompareAndSwap(false, r.Method == http.MethodPost)
+			out.Header().Set("Content-Type", answer.Header().Get("Content-Type"))
+			out.WriteHeader(answer.Code)
+			_, _ = answer.Body.WriteTo(out)
 		}
 	}))
 	if got := w.atNode(w.post("k", `{"text":"one"}`)); got != first || !submitted.Load() {

@@ -100,6 +100,7 @@ func OpenLog(ctx context.Context, s Chain, path string, access safefile.Access, 
 	_, _, isDated := loglink.ParseDatedName(path)
 	f.ended = isDated && f.Items > 0
 	b := &Batcher{sender: s, File: f, Options: o, loaded: &File{Locked: f.Locked, Result: f.Result, waiting: f.Unsent(0)}}
+	b.loss.turn = make(chan struct{}, 1)
 	b.signer = newSignerBackoff()
 	b.RenewSeries = func(context.Context) error { return nil }
 	if f.Receipt != nil {

@@ -2,9 +2,8 @@ package batchfile
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -20,39 +19,62 @@ const idleCheck = 5 * time.Second
 type lossWatch struct {
 	checked time.Time // when the last receipt arrived, or the node was last asked about it
 
-	mu       sync.Mutex     // is held while lost batches are recorded
-	restored *chain.Receipt // a receipt that is given up, and whose batches are back; guarded by mu
+	turn     chan struct{}    // holds one while lost batches are recorded
+	restored *chain.Receipt   // a receipt that is given up, and whose batches are back; guarded by turn
+	doubted  []*chain.Receipt // of which the nodes could not say whether they are given up; guarded by turn
 }
 
 // IsGivenUp reports whether the chain has lost the block to which a receipt leads. It is false for a
-// nil receipt, and if the node cannot be asked or knows that it is behind.
+// nil receipt, and if the node cannot be asked or is not certain.
 func IsGivenUp(ctx context.Context, s Chain, held *chain.Receipt) (bool, error) {
 	if held == nil || s.Node == nil {
 		return false, nil
 	}
-	headers, err := s.Node.Headers(ctx, held.Tip.Height, 1)
-	if err != nil || len(headers) > 0 {
-		return err == nil && headers[0].Hash != held.Tip.Hash, err
-	}
-	page, err := s.Node.FindRecords(ctx, client.RecordQuery{Limit: 1})
-	if errors.Is(err, client.ErrNoLookup) {
+	isGivenUp, err := s.Node.IsGivenUp(ctx, held.Tip.Cursor())
+	if isUncertain(err) {
 		return false, nil
 	}
-	return err == nil && page.Lag() == "", err
+	return isGivenUp, err
+}
+
+func isUncertain(err error) bool {
+	return client.MayPass(err) && (client.CodeOf(err) == client.CodeBehind || client.CodeOf(err) == client.CodeDisagreement)
 }
 
 // restoreEarlier records the batches again whose receipts the chain has given up. Call it before the
-// file gets a later receipt, which would hide the loss.
+// file gets a later receipt, which would hide the loss. While the nodes cannot tell, as during a split of
+// the network, the log goes on, and later calls ask again.
 func (b *Batcher) restoreEarlier(ctx context.Context) error {
-	b.loss.mu.Lock()
-	defer b.loss.mu.Unlock()
-	held := b.File.Snapshot().Receipt
-	if held == b.loss.restored {
-		return nil
+	b.loss.turn <- struct{}{}
+	defer func() { <-b.loss.turn }()
+	if held := b.File.Snapshot().Receipt; held != nil && held != b.loss.restored && !slices.Contains(b.loss.doubted, held) {
+		b.loss.doubted = append(b.loss.doubted, held)
 	}
-	if lost, err := IsGivenUp(ctx, b.sender, held); !lost {
-		return err
+	return b.resolveDoubts(ctx)
+}
+
+// resolveDoubts restores the batches of each doubted receipt that is given up. The caller has the turn.
+func (b *Batcher) resolveDoubts(ctx context.Context) error {
+	if b.sender.Node == nil {
+		b.loss.doubted = nil
 	}
+	for _, held := range slices.Clone(b.loss.doubted) {
+		isGivenUp, err := b.sender.Node.IsGivenUp(ctx, held.Tip.Cursor())
+		if isUncertain(err) {
+			continue
+		}
+		if isGivenUp {
+			err = b.restore(ctx, held)
+		}
+		if err != nil {
+			return err
+		}
+		b.loss.doubted = slices.DeleteFunc(b.loss.doubted, func(r *chain.Receipt) bool { return r == held })
+	}
+	return nil
+}
+
+func (b *Batcher) restore(ctx context.Context, held *chain.Receipt) error {
 	if err := b.RenewSeries(ctx); err != nil {
 		return err
 	}
@@ -61,6 +83,18 @@ func (b *Batcher) restoreEarlier(ctx context.Context) error {
 	}
 	b.loss.restored = held
 	return nil
+}
+
+// hasLostEarlier reports whether the chain has by now given up a receipt that a later one has replaced in the file.
+func (b *Batcher) hasLostEarlier(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	defer cancel()
+	b.loss.turn <- struct{}{}
+	defer func() { <-b.loss.turn }()
+	return slices.ContainsFunc(b.loss.doubted, func(held *chain.Receipt) bool {
+		isGivenUp, _ := IsGivenUp(ctx, b.sender, held)
+		return isGivenUp
+	})
 }
 
 // checkWhileIdle has the last receipt renewed if the chain has given it up. It asks the node from time
@@ -73,6 +107,8 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 	if b.hasLostReceipt(ctx) {
 		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery, so the file gets a new one: replace its copies", b.File.Path))
 		b.Prepare = func(ctx context.Context) error { return b.File.RenewLog(ctx, b.sender) }
+	} else if b.hasLostEarlier(ctx) {
+		b.Prepare = b.restoreEarlier
 	}
 	b.loss.checked = time.Now()
 }

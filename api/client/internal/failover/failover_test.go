@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 var (
@@ -25,6 +26,8 @@ type fakeNode struct {
 	Report
 	down, frozen bool
 	distance     time.Duration // until the answer of a probe arrives
+	branch       byte          // of its blocks above forkHeight
+	lies         bool          // its proofs are wrong
 }
 
 // cluster is a Selector with three nodes at height 10.
@@ -37,23 +40,29 @@ type cluster struct {
 	called   []int
 	changes  []State
 	unusable []int
+	disputes []*Dispute
+	wanted   chain.Hash // the genesis
 }
 
 func inCluster(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t}
 		for i := range c.nodes {
-			c.nodes[i].Report = Report{Genesis: chain.Hash{1}, Settled: 10}
+			c.nodes[i].Report = Report{Genesis: chain.Hash{1}, Settled: chain.Cursor{Height: 10}, Validators: true}
 		}
 		c.Selector = New(Config{
 			Nodes: len(c.nodes), Probe: c.probe,
-			Identify: func(ctx context.Context, node int) (chain.Hash, error) {
-				report, err := c.probe(ctx, node)
-				return report.Genesis, err
+			Identify: c.probe, BlockAt: c.blockAt, Prove: c.prove,
+			Ancestor: func(ctx context.Context, node int, _ chain.Cursor, height uint64) (chain.Hash, error) {
+				return c.blockAt(ctx, node, height)
 			},
-			Unusable: func(node int, _ error) { c.set(func() { c.unusable = append(c.unusable, node) }) },
-			IsFault:  func(err error) bool { return errors.Is(err, errDown) || errors.Is(err, errTimeout) },
-			Changed:  func(s State) { c.set(func() { c.changes = append(c.changes, s) }) },
+			Genesis:       func() chain.Hash { return c.wanted },
+			Recoveries:    func(node int) chainview.Recoveries { return c.node(node).Recoveries },
+			IsUndelivered: func(err error) bool { return errors.Is(err, errDown) },
+			Disputed:      func(d *Dispute) { c.set(func() { c.disputes = append(c.disputes, d) }) },
+			Unusable:      func(node int, _ error) { c.set(func() { c.unusable = append(c.unusable, node) }) },
+			IsFault:       func(err error) bool { return errors.Is(err, errDown) || errors.Is(err, errTimeout) },
+			Changed:       func(s State) { c.set(func() { c.changes = append(c.changes, s) }) },
 		})
 		test(c)
 		time.Sleep(time.Minute) // The last probe ends. If another followed, the bubble would not end.
@@ -79,11 +88,11 @@ func (c *cluster) probe(ctx context.Context, node int) (Report, error) {
 		return Report{}, errTimeout
 	}
 	time.Sleep(n.distance)
-	return n.Report, nil
+	return n.report(), nil
 }
 
 // status is a Call that passes on the node's height.
-func (c *cluster) status(ctx context.Context, node int) (uint64, error) {
+func (c *cluster) status(ctx context.Context, node int) (chain.Cursor, error) {
 	var n fakeNode
 	c.set(func() {
 		n = c.nodes[node]
@@ -91,12 +100,12 @@ func (c *cluster) status(ctx context.Context, node int) (uint64, error) {
 	})
 	switch {
 	case n.down:
-		return 0, errDown
+		return chain.Cursor{}, errDown
 	case n.frozen:
 		<-ctx.Done()
-		return 0, ctx.Err()
+		return chain.Cursor{}, ctx.Err()
 	}
-	return n.Settled, nil
+	return n.report().Settled, nil
 }
 
 // wantRead reads a status, and compares the nodes that this has called.
@@ -149,7 +158,7 @@ func TestSubmissionThatTimedOutDoesNotLookUndelivered(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.wantRead(nil, 0)
 		c.set(func() { c.nodes[1].down, c.nodes[2].down = true, true })
-		err := c.Submit(c.t.Context(), func(context.Context, int) (uint64, error) { return 0, errTimeout })
+		err := c.Submit(c.t.Context(), func(context.Context, int) (chain.Cursor, error) { return chain.Cursor{}, errTimeout })
 		if !errors.Is(err, errTimeout) || errors.Is(err, errDown) {
 			t.Errorf("want only the timeout to be wrapped, got %v", err)
 		}
@@ -187,7 +196,7 @@ func TestNodeThatIsBehindIsLeftOnlyForOneThatIsNot(t *testing.T) {
 func TestUnfitNodesArePassedOver(t *testing.T) {
 	for name, spoil := range map[string]func(*fakeNode){
 		"behind":      func(n *fakeNode) { n.Behind = errBehind },
-		"lagging":     func(n *fakeNode) { n.Settled-- },
+		"lagging":     func(n *fakeNode) { n.Settled.Height-- },
 		"frozen":      func(n *fakeNode) { n.frozen = true },
 		"other chain": func(n *fakeNode) { n.Genesis = chain.Hash{2} },
 	} {
@@ -227,7 +236,7 @@ func TestHeightIsWaivedAfterTenSecondsButBeingBehindIsNot(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.wantRead(nil, 0)
 		c.set(func() {
-			c.nodes[0].Settled = 20
+			c.nodes[0].Settled.Height = 20
 			c.nodes[1].Behind = errBehind
 		})
 		c.wantRead(nil, 0)
@@ -262,18 +271,18 @@ func TestDistantNodeCanTakeOverOnABusyChain(t *testing.T) {
 		go func() {
 			for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 				c.set(func() {
-					c.nodes[0].Settled++
-					c.nodes[1].Settled++
+					c.nodes[0].Settled.Height++
+					c.nodes[1].Settled.Height++
 				})
 				go func() { _ = c.Read(ctx, c.status) }()
 			}
 		}()
 		began := time.Now()
-		err := c.Read(ctx, func(_ context.Context, node int) (uint64, error) {
+		err := c.Read(ctx, func(_ context.Context, node int) (chain.Cursor, error) {
 			if node == 0 {
-				return 0, errTimeout
+				return chain.Cursor{}, errTimeout
 			}
-			return 0, nil
+			return chain.Cursor{}, nil
 		})
 		if took := time.Since(began); err != nil || took > time.Second {
 			t.Errorf("got %v after %s", err, took)
@@ -289,7 +298,7 @@ func TestOutageOfAllNodesDoesNotWaiveTheHeight(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.set(func() {
 			c.nodes[1].down, c.nodes[2].down = false, false
-			c.nodes[1].Settled--
+			c.nodes[1].Settled.Height--
 		})
 		for c.Read(c.t.Context(), c.status) != nil {
 			time.Sleep(time.Second)

@@ -3,14 +3,15 @@ package failover
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// survey asks all nodes for their chain before the first one is chosen, and returns the chain that most
-// have. Otherwise a wrong address in the list would go unnoticed until the nodes before it are down, and
-// would then get the records. It returns zero if no node answers.
+// survey asks all nodes for their chain before the first one is chosen, and returns the one that the user
+// wants, or else the one that most have. Otherwise a wrong address in the list would go unnoticed until the
+// nodes before it are down, and would then get the records. It returns zero if nothing says which chain is meant.
 //
 // It waits until a majority of the list agrees, or for headStart after the first answer. The later answers
 // only lead to warnings.
@@ -18,12 +19,17 @@ func (s *Selector) survey() (genesis chain.Hash, err error) {
 	answers := make(chan answer, s.cfg.Nodes)
 	for node := range s.cfg.Nodes {
 		go func() {
-			genesis, err := s.cfg.Identify(context.Background(), node)
-			answers <- answer{node, Report{Genesis: genesis}, err}
+			report, err := s.cfg.Identify(context.Background(), node)
+			answers <- answer{node, report, err}
 		}()
 	}
-	got := s.collect(answers)
-	genesis, err = commonChain(got)
+	genesis = s.cfg.Genesis()
+	got := s.collect(answers, genesis)
+	mayHaveIt := func(a answer) bool { return a.err != nil || a.report.Genesis == genesis }
+	isAbsent := len(got) == s.cfg.Nodes && !slices.ContainsFunc(got, mayHaveIt)
+	if genesis == (chain.Hash{}) || isAbsent { // In the second case, the caller says that it wants another chain.
+		genesis, err = commonChain(got)
+	}
 	if err != nil || genesis == (chain.Hash{}) {
 		return genesis, err
 	}
@@ -38,7 +44,7 @@ func (s *Selector) survey() (genesis chain.Hash, err error) {
 	return genesis, nil
 }
 
-func (s *Selector) collect(answers <-chan answer) (got []answer) {
+func (s *Selector) collect(answers <-chan answer, wanted chain.Hash) (got []answer) {
 	var deadline <-chan time.Time
 	agreeing := map[chain.Hash]int{}
 	for len(got) < s.cfg.Nodes {
@@ -47,7 +53,7 @@ func (s *Selector) collect(answers <-chan answer) (got []answer) {
 			return got
 		case a := <-answers:
 			got = append(got, a)
-			if a.err != nil {
+			if a.err != nil || wanted != (chain.Hash{}) && a.report.Genesis != wanted {
 				continue
 			}
 			agreeing[a.report.Genesis]++

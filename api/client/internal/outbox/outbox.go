@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -34,6 +35,9 @@ var ErrBusy = errors.New("another program is sending with this key")
 type Mark struct {
 	Nonce uint64 `json:"nonce"`
 	Time  uint64 `json:"time"`
+
+	Recoveries chainview.Recoveries `json:"recoveries,omitempty"` // that the node had adopted then
+	GivenUp    uint64               `json:"given_up,omitempty"`   // the nonces below it were in use when Clear was last called
 }
 
 // Entry is a transaction in the outbox.
@@ -49,6 +53,9 @@ type Outbox struct {
 	lock    *os.File
 	mark    Mark
 	batches map[string][]Entry // by file name
+
+	remembers bool      // see RememberDepartures
+	departed  [2][]byte // the older and the newer rows, if the outbox is in memory
 }
 
 // New returns the outbox in a directory, or one in memory if dir is "".
@@ -189,16 +196,30 @@ func (o *Outbox) Prune(m Mark) error {
 	if m.Nonce <= o.mark.Nonce {
 		return nil
 	}
+	if m.Nonce < o.mark.GivenUp {
+		m.GivenUp = o.mark.GivenUp
+	}
 	if err := o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce }); !safefile.InUse(err) {
 		return err
 	}
 	return nil
 }
 
-// Clear removes all batches and the mark.
-func (o *Outbox) Clear() error { return o.setMark(Mark{}, func(Entry) bool { return false }) }
+// Clear removes all batches, and all of the mark except which nonces are given up.
+func (o *Outbox) Clear() error {
+	givenUp := max(o.mark.Nonce, o.mark.GivenUp)
+	for _, e := range o.Entries() {
+		givenUp = max(givenUp, e.Nonce+1)
+	}
+	return o.setMark(Mark{GivenUp: givenUp}, func(Entry) bool { return false })
+}
 
 func (o *Outbox) setMark(m Mark, keep func(Entry) bool) error {
+	if o.remembers {
+		if err := o.noteDepartures(keep); err != nil {
+			return err
+		}
+	}
 	raw, err := json.Marshal(m)
 	if err == nil {
 		err = o.write(markName, raw)

@@ -50,7 +50,7 @@ func (v *Verifier) Verify(r *chain.Receipt) error {
 	if v.rules.VerifyTransactions([]*chain.Transaction{chain.NewTransaction(r.Transaction)}) != nil {
 		return ErrOtherChain
 	}
-	if _, err := v.rules.Organisation(r); err != nil || r.Finality == nil {
+	if err := v.verifyWriter(r); err != nil || r.Finality == nil {
 		return err
 	}
 	if v.rules.Params.Validators == nil {
@@ -63,6 +63,16 @@ func (v *Verifier) Verify(r *chain.Receipt) error {
 		}
 	}
 	return v.verifyProof(r.Finality)
+}
+
+// verifyWriter checks that a receipt proves its sender's organisation, unless protocol §12.12 leaves that out.
+func (v *Verifier) verifyWriter(r *chain.Receipt) error {
+	name, err := v.rules.Organisation(r)
+	isNeeded := v.rules.Params.Organisations != nil && r.Transaction.To != chain.RegisterAddress
+	if err == nil && name == "" && isNeeded {
+		return errors.New("it lacks the proof of its writer's organisation")
+	}
+	return err
 }
 
 func (v *Verifier) verifyProof(p *chain.Proof) (err error) {

@@ -106,3 +106,23 @@ func TestProofsAreVerifiedOnce(t *testing.T) {
 		t.Error("want a new Verifier to fail")
 	}
 }
+
+func TestReceiptHasToProveItsWriterUnlessTheProtocolLeavesThatOut(t *testing.T) {
+	params := rulesOf(t, 1).Params
+	params.Organisations = map[string]chain.Address{"north": address(2)}
+	rules, err := chain.NewRules(params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		key     byte
+		to      chain.Address
+		isValid bool
+	}{"a writer": {3, "", false}, "an administrator of the genesis": {2, "", true}, "an order": {1, chain.RegisterAddress, true}} {
+		r := receipt(rules, 1)
+		r.Transaction = *rules.Sign(chain.Transaction{To: c.to, Data: "x"}, seed(c.key))
+		if err := New(rules).Verify(r); (err == nil) != c.isValid {
+			t.Errorf("%s without the field writer: got %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+)
+
+// reply is one answer of one node, with all that is needed to judge it.
+type reply struct {
+	raw   []byte // nil for a problem
+	view  chainview.View
+	lag   string        // why the node says that its denial may be premature, or ""
+	pause time.Duration // after which a node that is behind may have what was asked for, or 0
+	stale string        // why the answer is older than an earlier one, or ""
+}
+
+func get[T any](ctx context.Context, c *Client, path string) (T, error) {
+	return call[T](ctx, c, http.MethodGet, path, nil)
+}
+
+// call sends a request and parses the JSON of the response.
+func call[T any](ctx context.Context, c *Client, method, path string, body any) (v T, err error) {
+	for {
+		r, err := c.fetchReply(ctx, method, path, body)
+		if err != nil {
+			return v, err
+		}
+		var parsed *T
+		if err := json.Unmarshal(r.raw, &parsed); err != nil || parsed == nil {
+			return v, fmt.Errorf("%s%s: unexpected response: %w", c.Redacted(), path, cmp.Or(err, errors.New("null")))
+		}
+		setDeprecated(*parsed)
+		response, mayLag := any(*parsed).(lagging)
+		isStaleDenial := mayLag && r.stale != "" && response.noteLag(r.stale)
+		if !isStaleDenial || !waitsFor(ctx, pollInterval) {
+			return *parsed, nil
+		}
+		if !sleep(ctx, pollInterval) {
+			return v, ctx.Err()
+		}
+	}
+}
+
+// fetch sends a request and returns the JSON of the response.
+func (c *Client) fetch(ctx context.Context, method, path string, body any) (raw []byte, err error) {
+	r, err := c.fetchReply(ctx, method, path, body)
+	return r.raw, err
+}
+
+// fetchReply repeats a request for as long as its context asks to wait for a proxy, or for a node that is behind.
+func (c *Client) fetchReply(ctx context.Context, method, path string, body any) (r reply, err error) {
+	for {
+		err = c.repeat(ctx, method, func() error {
+			r, err = c.fetchOnce(ctx, method, path, body)
+			return err
+		})
+		if !waitsFor(ctx, r.pause) {
+			return r, err
+		}
+		if !sleep(ctx, r.pause) {
+			return reply{}, ctx.Err()
+		}
+	}
+}
+
+// fetchOnce sends a request without waiting for anything. It only repeats a read whose answer is stale,
+// or lacks the coverage of its context.
+func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (r reply, err error) {
+	if c.list != nil {
+		return c.fetchFromList(ctx, method, path, body)
+	}
+	var lacking string
+	for range staleTries {
+		r, err = c.exchange(ctx, method, path, body)
+		lacking = coverageOf(ctx).admit(r.view)
+		if r.stale == "" && lacking == "" {
+			break
+		}
+	}
+	if lacking != "" {
+		return reply{}, passing(CodeBehind, "the node at %s lacks %s, which an earlier answer has shown: wait, or use another node", c.base, lacking)
+	}
+	return r, err
+}
+
+// exchange sends one request to one node, and reads its response.
+func (c *Client) exchange(ctx context.Context, method, path string, body any) (r reply, err error) {
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := c.open(limited, method, path, body, jsonType, &r)
+	if p, ok := errors.AsType[*Problem](err); ok && p.BehindCode != "" {
+		r.pause = pauseOf(p)
+	}
+	if err != nil {
+		if limited.Err() != nil && ctx.Err() == nil { // The other connections of the pool may be dead too.
+			c.httpFor(c.url).CloseIdleConnections()
+		}
+		return r, err
+	}
+	defer response.Body.Close()
+	r.raw, err = io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponseBytes))
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return reply{}, fmt.Errorf("read the response of %s: %w", c.base, err)
+	} else if err != nil {
+		return reply{}, c.unreachable(err)
+	}
+	r.pause = lagPause(response.Header)
+	return r, nil
+}
+
+// judge fills a reply from the headers of a response, whose request was sent at a high-water mark.
+func (c *Client) judge(h http.Header, mark uint64, r *reply) error {
+	*r = reply{view: chainview.Parse(h)}
+	if code := h.Get(BehindCodeHeader); code != "" && code != rememberedUnreachable {
+		r.lag = cmp.Or(h.Get(BehindHeader), code)
+	}
+	if !r.view.Known {
+		return nil
+	}
+	if err := c.checkTrust(r.view.Recoveries.Hashes()); err != nil {
+		return err
+	}
+	if c.adoptedRecoveries() != r.view.Recoveries {
+		c.adopted.Store(new(r.view.Recoveries))
+	}
+	r.stale = c.highWater.note(r.view, mark)
+	return nil
+}
+
+// markStale makes the denial in a stale answer look like that of a node which knows that it is behind.
+func markStale(err error, why string) {
+	p, ok := errors.AsType[*Problem](err)
+	isDenial := ok && (p.Status == http.StatusNotFound || p.Status == http.StatusGone)
+	if isDenial && why != "" && (p.BehindCode == "" || p.BehindCode == rememberedUnreachable) {
+		p.Behind = why
+		p.BehindCode = catchingUp
+		p.RetryAfter = 1
+	}
+}

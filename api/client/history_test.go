@@ -1,0 +1,209 @@
+package client_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// runTwins runs a sole validator twice, with one key and two disks. The second twin gets the longer chain.
+func runTwins(t *testing.T) (urls [2]string) {
+	cfg := nodetest.Config()
+	cfg.FS, cfg.DataDir, cfg.Mine, cfg.MineAlone, cfg.MineEmpty = vfs.NewMem(), "/data", true, true, false
+	address, err := node.Address(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &cfg.Params
+	p.Consensus, p.Validators, p.InitialDifficulty, p.BlockIntervalMS = "authority", chain.Validators{address: 1}, 1, 100
+	for i, texts := range [][]string{{"a"}, {"b", "c"}} {
+		twin := cfg
+		twin.FS = vfs.NewMem()
+		if _, err := vfs.Clone(cfg.FS, twin.FS, "/data", "/data"); err != nil {
+			t.Fatal(err)
+		}
+		server := httptest.NewServer(api.New(nodetest.Start(t, twin).Node, api.Config{}))
+		t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
+		urls[i] = server.URL
+		for _, text := range texts {
+			if _, err := client.NewSender(client.New(server.URL), senderKey, client.SenderConfig{}).Record(t.Context(), text); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return urls
+}
+
+// editing is a transport that changes the bodies of the responses to a path.
+func editing(host, path string, edit func([]byte) []byte) http.RoundTripper {
+	return transportFunc(func(r *http.Request) (*http.Response, error) {
+		resp, err := http.DefaultTransport.RoundTrip(r)
+		if err != nil || "http://"+r.URL.Host != host || !strings.HasSuffix(r.URL.Path, path) {
+			return resp, err
+		}
+		defer resp.Body.Close()
+		raw, err := io.ReadAll(resp.Body)
+		edited := *resp
+		edited.Body = io.NopCloser(bytes.NewReader(edit(raw)))
+		return &edited, err
+	})
+}
+
+// asEarlierRelease hides the view of each response, and refuses the filter of the decisions.
+var asEarlierRelease = transportFunc(func(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("handovers") {
+		r.URL.RawQuery += "&unknown=1"
+	}
+	resp, err := http.DefaultTransport.RoundTrip(r)
+	if err == nil {
+		resp.Header.Del("Lp2p-Height")
+	}
+	return resp, err
+})
+
+func TestOnlyProvedFinalBlocksAreADisagreement(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	urls := runTwins(t)
+	// keepsAsking returns the first error of a client until it has asked both nodes for proofs more than once.
+	keepsAsking := func(list string, transport http.RoundTripper) (err error) {
+		var proofs atomic.Int32
+		c := client.New(list)
+		c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/decisions" {
+				proofs.Add(1)
+			}
+			return transport.RoundTrip(r)
+		})
+		nodetest.Await(t, "two comparisons", func() bool {
+			_, err = c.Status(t.Context())
+			return client.CodeOf(err) == client.CodeDisagreement || err == nil && proofs.Load() > 2
+		})
+		return err
+	}
+	for name, transport := range map[string]http.RoundTripper{"current": http.DefaultTransport, "earlier": asEarlierRelease} {
+		err := keepsAsking(urls[0]+","+urls[1], transport)
+		if err == nil || client.MayPass(err) || !strings.Contains(err.Error(), urls[0]) || !strings.Contains(err.Error(), urls[1]) {
+			t.Errorf("%s release: want an error that names both sides, got %v", name, err)
+		}
+	}
+	spoiled := editing(urls[1], "/v1/decisions", func(raw []byte) []byte { return bytes.ReplaceAll(raw, []byte(`"round":`), []byte(`"round":7`)) })
+	if err := keepsAsking(urls[0]+","+urls[1], spoiled); err != nil {
+		t.Errorf("a claim with a wrong certificate has stopped the client: %v", err)
+	}
+}
+
+func TestDenialBelowAnEarlierAnswerOfTheSameAddressIsNotYet(t *testing.T) {
+	current, lagging := newTestNode(t), newTestNode(t)
+	current.mine(1, lagging)
+	id := send(t, current.sender(client.SenderConfig{}), noWait, "a")[0].Transaction.ID()
+	current.mine(8)
+	var target atomic.Pointer[testNode]
+	c := client.New("balancer.invalid")
+	c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+		r.URL.Host = strings.TrimPrefix(target.Load().api.URL(), "http://")
+		r.Host = r.URL.Host
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	target.Store(current)
+	held, err := c.Receipt(t.Context(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target.Store(lagging)
+	_, errLost := c.IsLost(t.Context(), id)
+	_, errGivenUp := c.IsGivenUp(t.Context(), held.Tip.Cursor())
+	_, errRenew := c.RenewReceipt(t.Context(), held)
+	for _, err := range []error{errLost, errGivenUp, errRenew} {
+		if client.CodeOf(err) != client.CodeBehind {
+			t.Errorf("want the node to count as behind, got %v", err)
+		}
+	}
+	if page, err := c.FindRecords(t.Context(), client.RecordQuery{ID: id}); err != nil || page.Lag() == "" {
+		t.Errorf("want a page that is behind, got %+v and %v", page, err)
+	}
+	// A later block shows that the node has another history, and does not lag.
+	tip := current.Ledger().Tip().Tip
+	nodetest.Await(t, "a later time", func() bool { return uint64(time.Now().UnixMilli()) > tip.Timestamp })
+	lagging.mine(1)
+	if isLost, err := c.IsLost(t.Context(), id); !isLost || err != nil {
+		t.Errorf("want the transaction to be lost, got %v", err)
+	}
+}
+
+// A new Sender has seen no height. Only the nonce in each answer keeps it from believing an empty search.
+func TestSearchOfALaggingNodeLeadsToNoSecondRecord(t *testing.T) {
+	current, lagging := newTestNode(t), newTestNode(t)
+	current.mine(1, lagging)
+	send(t, current.sender(client.SenderConfig{}), once, "a")
+	current.mine(1)
+	var searches atomic.Int32
+	c := client.New(current.api.URL())
+	c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+		if strings.HasPrefix(r.URL.Path, "/v1/records/") && searches.Add(1) <= 4 {
+			r.URL.Host = strings.TrimPrefix(lagging.api.URL(), "http://")
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	if sent := send(t, client.NewSender(c, senderKey, client.SenderConfig{}), once, "a"); !sent[0].Reused || searches.Load() <= 4 {
+		t.Errorf("want the earlier record, got %+v after %d searches", sent[0], searches.Load())
+	}
+	current.want("a")
+}
+
+func TestHeadersThatDoNotLeadToTheProvedBlockStopNoClient(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	urls := runTwins(t)
+	honest := client.New(urls[1])
+	decisions, errDecisions := honest.Decisions(t.Context(), 0, 1)
+	status, err := honest.Status(t.Context())
+	if err != nil || errDecisions != nil {
+		t.Fatal(err, errDecisions)
+	}
+	// Both entries are the second twin. One shows only its first decision, and the other has the headers of the first twin.
+	status.Final = new(decisions[0].Block())
+	var proofs atomic.Int32
+	c := client.New(urls[1] + "," + byLocalhost(urls[1]))
+	c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+		var fixed any
+		switch isLiar := r.URL.Hostname() == "localhost"; {
+		case isLiar && r.URL.Path == "/v1/headers" && r.URL.Query().Get("limit") == "1":
+			r.URL.Host = strings.TrimPrefix(urls[0], "http://")
+		case !isLiar && r.URL.Path == "/v1/status":
+			fixed = status
+		case !isLiar && r.URL.Path == "/v1/decisions":
+			proofs.Add(1)
+			fixed = []chain.Handover{}
+			if r.URL.Query().Get("from") == "0" {
+				fixed = decisions
+			}
+		}
+		if fixed == nil {
+			return http.DefaultTransport.RoundTrip(r)
+		}
+		w := httptest.NewRecorder()
+		w.Header().Set("Content-Type", "application/json")
+		err := json.NewEncoder(w).Encode(fixed)
+		return w.Result(), err
+	})
+	nodetest.Await(t, "two comparisons", func() bool {
+		if _, err := c.Status(t.Context()); client.CodeOf(err) == client.CodeDisagreement {
+			t.Fatal(err)
+		}
+		return proofs.Load() >= 2
+	})
+}
