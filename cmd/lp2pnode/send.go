@@ -31,7 +31,7 @@ func newSend(c *cli) *cobra.Command {
 		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
-	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+	return c.withSender(addRecoveryFlag(cmd), func(ctx context.Context, s *sender, args []string) error {
 		to, err := s.keys.address(args[0])
 		if err != nil {
 			return err
@@ -87,6 +87,9 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 			return err
 		}
 		if s.node, err = c.options.client(); err != nil {
+			return err
+		}
+		if err := limitRecoveries(cmd, s.node); err != nil {
 			return err
 		}
 		if s.wait || cmd.Flags().Changed("receipt") && !cmd.Flags().Changed("lines") { // lines do not wait for the node

@@ -89,7 +89,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Accept at most `N` requests per second at /v1/items. Use 0 for no limit. If you pass only --rate, its value is used here too.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Accept files of up to `N` MiB for hashing.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Respond with status 503 if the receipt is not ready within this `TIME`.")
-	s.authority.add(cmd)
+	s.authority.add(addRecoveryFlag(cmd))
 	return s.sender.keys.withPassphrase(cmd)
 }
 
@@ -106,6 +106,9 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 		s.itemRate = s.rate
 	}
 	if err := s.prepare(log.Logger); err != nil {
+		return err
+	}
+	if err := limitRecoveries(cmd, s.sender.node); err != nil {
 		return err
 	}
 	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {
