@@ -58,6 +58,8 @@ type Client struct {
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
 	limits   rateLimits                // of a proxy
 
+	tlsTransport atomic.Pointer[derivedTransport] // nil until httpFor needs it
+
 	highWater highWater
 	adopted   atomic.Pointer[chainview.Recoveries] // the recoveries that the node has last shown, or nil
 	trusted   []chain.Hash                         // of TrustRecoveries; nil trusts all

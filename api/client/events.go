@@ -223,6 +223,7 @@ type subscription struct {
 	received  bool         // an event other than start, by this connection
 
 	hasStarted bool            // a node has accepted the position
+	final      chain.Cursor    // of the last EventFinal
 	trail      []*chain.Header // of the last blocks up to at, the oldest first
 }
 

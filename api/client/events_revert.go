@@ -19,6 +19,8 @@ func (s *subscription) followTrail(e Event) {
 	case e.Kind == EventBlock:
 		header := e.Block.Header // A pointer into the block would keep its transactions.
 		s.trail = append(s.trail[max(0, len(s.trail)+1-maxTrail):], &header)
+	case e.Kind == EventFinal:
+		s.final = e.Final
 	case e.Kind == EventRevert && len(s.trail) > 0:
 		s.trail = s.trail[:len(s.trail)-1]
 	}
@@ -48,8 +50,7 @@ func (s *subscription) wantsBlocks() bool {
 // revertUnknown moves the stream back to the last block that a node has too, and reports whether there is one.
 func (s *subscription) revertUnknown(ctx context.Context, node *Client) (bool, error) {
 	if !s.wantsBlocks() && s.hasStarted { // No event depends on the position.
-		s.at = chain.Cursor{}
-		return true, nil
+		return s.restartAtTip(ctx, node)
 	}
 	if len(s.trail) == 0 {
 		return false, nil
@@ -71,4 +72,17 @@ func (s *subscription) revertUnknown(ctx context.Context, node *Client) (bool, e
 		}
 	}
 	return common > 0, nil
+}
+
+// restartAtTip drops the position of a stream without blocks. A single address has to show that it still has the
+// last final block, because it may have been started again with another chain.
+func (s *subscription) restartAtTip(ctx context.Context, node *Client) (bool, error) {
+	if s.client.list == nil {
+		headers, err := node.Headers(unconfirmed(ctx), s.final.Height, 1)
+		if len(headers) == 0 || headers[0].Hash != s.final.Hash {
+			return false, err
+		}
+	}
+	s.at = chain.Cursor{}
+	return true, nil
 }

@@ -12,8 +12,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
-// maxHeaders is the most headers that a node returns at once.
-const maxHeaders = 2000
+const (
+	// maxHeaders is the most headers that a node returns at once.
+	maxHeaders = 2000
+	// maxProofPages is how many pages of decisions one comparison reads from a node.
+	maxProofPages = 20
+)
 
 // PreferChain makes a client of several nodes use only those of the chain with a genesis hash, instead of
 // the chain that most of them have. If all answer and none has that chain, the client behaves as without this
@@ -129,18 +133,20 @@ func (p *prover) prove(ctx context.Context, node *Client) (failover.Proof, error
 			return failover.Proof{}, err
 		}
 	}
-	for isComplete := false; !isComplete; {
+	for range maxProofPages {
 		decisions, err := node.provingDecisions(ctx, p.next)
 		if err != nil {
 			return failover.Proof{}, err
 		}
-		isComplete = len(decisions) < maxPage
 		if err := p.follow(decisions); err != nil {
 			p.rules = nil
 			return failover.Proof{}, &badProofError{"a decision", node.base, fmt.Errorf("%w: %w", failover.ErrBadProof, err)}
 		}
+		if len(decisions) < maxPage {
+			return p.proof, node.noteProvedRecoveries(p.proof.Recoveries)
+		}
 	}
-	return p.proof, node.noteProvedRecoveries(p.proof.Recoveries)
+	return failover.Proof{}, errors.New("it has too many decisions for one comparison")
 }
 
 func (p *prover) restart(ctx context.Context, node *Client) error {

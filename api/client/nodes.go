@@ -219,7 +219,8 @@ func (c *Client) identify(ctx context.Context) (failover.Report, error) {
 		return failover.Report{}, err
 	}
 	return failover.Report{
-		Genesis: status.Genesis, Validators: status.Final != nil, Settled: status.settledBlock(answers.view()), Recoveries: c.adoptedRecoveries(),
+		Genesis: status.Genesis, Validators: status.Final != nil, Settled: status.settledBlock(answers.view()),
+		Recoveries: c.adoptedRecoveries(), IsPartial: !answers.view().Known,
 	}, nil
 }
 

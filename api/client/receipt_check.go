@@ -62,7 +62,7 @@ func (c *Client) receiptFrom(ctx context.Context, node *Client, id chain.Hash, q
 	if r.Finality == nil && query.Has("final") {
 		return nil, bad(errNoCertificate)
 	}
-	if r.Finality == nil && r.Writer == nil && !c.mayNeedWriter(r) {
+	if r.Finality == nil && r.Writer == nil && !c.knowsOrganisations() {
 		return r, nil
 	}
 	invalid, err := c.verify(ctx, node, r)
@@ -78,10 +78,10 @@ func (c *Client) receiptFrom(ctx context.Context, node *Client, id chain.Hash, q
 	return r, nil
 }
 
-// mayNeedWriter is false if a receipt needs no proof of its writer, as far as the client knows its chain.
-func (c *Client) mayNeedWriter(r *chain.Receipt) bool {
+// knowsOrganisations reports whether the client knows its chain to have organisations, as that of a Sender does.
+func (c *Client) knowsOrganisations() bool {
 	known := c.verifier.Load()
-	return r.Transaction.To != chain.RegisterAddress && (known == nil || known.Rules().Params.Organisations != nil)
+	return known != nil && known.Rules().Params.Organisations != nil
 }
 
 // verify returns why the signatures of a receipt are invalid, or else why the node has not given its

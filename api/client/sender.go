@@ -240,6 +240,9 @@ type item struct {
 func (it *item) unsigned() bool { return it.State == "" }
 func (it *item) inFlight() bool { return it.State == SendPending || it.State == SendUnknown }
 
+// awaitsFirstSignature reports whether an item with SendOptions.Once has no transaction yet.
+func (it *item) awaitsFirstSignature() bool { return it.once && it.unsigned() }
+
 // drive hands items to the driver, which runs while there are jobs, and waits for their results.
 func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, untilPending bool) ([]Sent, error) {
 	j := &job{items: items, untilPending: untilPending, brief: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}

@@ -44,7 +44,7 @@ func (d *driver) checkLost(ctx context.Context, id chain.Hash) error {
 // postponeEarlier takes the items with SendOptions.Once out of the round that have left the outbox before, are
 // not in the chain of the node in use, and may be in that of another.
 func (d *driver) postponeEarlier(ctx context.Context) error {
-	items := d.filter(func(it *item) bool { return it.once && it.unsigned() })
+	items := d.filter((*item).awaitsFirstSignature)
 	if len(items) == 0 || !d.client.maySplit() {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (d *driver) postponeEarlier(ctx context.Context) error {
 			postponed[it.topic()] = true
 		}
 	}
-	d.items = slices.DeleteFunc(d.items, func(it *item) bool { return it.once && it.unsigned() && postponed[it.topic()] })
+	d.items = slices.DeleteFunc(d.items, func(it *item) bool { return it.awaitsFirstSignature() && postponed[it.topic()] })
 	return nil
 }
 

@@ -94,7 +94,25 @@ func (d *driver) resubmit(ctx context.Context) error {
 			}
 		}
 	}
-	return d.readAccount(ctx)
+	return d.readAccountAfter(ctx, txs[len(txs)-1].Nonce+1)
+}
+
+// readAccountAfter reads the account again after transactions below a nonce were submitted. If it has others that
+// the searches of this round have not covered, the items with SendOptions.Once wait for the next round.
+func (d *driver) readAccountAfter(ctx context.Context, submitted uint64) error {
+	searched := d.account
+	if err := d.readAccount(ctx); err != nil {
+		return err
+	}
+	if d.account.Nonce <= searched.Nonce && d.account.NextNonce <= max(searched.NextNonce, submitted) {
+		return nil
+	}
+	for _, it := range d.filter((*item).awaitsFirstSignature) {
+		it.looked = false
+		d.again = true
+	}
+	d.items = slices.DeleteFunc(d.items, (*item).awaitsFirstSignature)
+	return nil
 }
 
 // submitNew signs and submits the next batch. A record is in the outbox before it leaves the

@@ -259,7 +259,11 @@ func (h *histories) loneRecovery() {
 	time.Sleep(5 * time.Second) // A busy client compares its nodes again.
 	h.note("the quorum is back")
 	h.isExposed = false
-	h.work(2)
+	if h.address == balancerAddress { // A command ends when it meets the node that it refuses.
+		h.work(2)
+	} else {
+		h.mustWork(2)
+	}
 	h.workWithout(1 + h.rng.IntN(3))
 	h.isExposed = !h.refusesRecoveries
 	// The clients now sign records of the ledger again, at the lone node. If such a transaction reached the ledger,
@@ -364,7 +368,7 @@ func (h *histories) awaitValidLog() {
 	for range 20 {
 		time.Sleep(3 * time.Second)
 		var code int
-		code, verdict, _ = execute(h.t, h.env, "verify", filepath.Join(h.dir, "app.receipts"), "--file", filepath.Join(h.dir, "app.log"), "--api", virtualAddress(1))
+		code, verdict, _ = execute(h.t, h.env, "verify", filepath.Join(h.dir, "app.receipts"), "--file", filepath.Join(h.dir, "app.log"), "--current", "--api", virtualAddress(1))
 		if code == exitSuccess && strings.Contains(verdict, fmt.Sprint(h.lines, " lines")) {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -167,6 +168,7 @@ func TestRecordThatWaitsBehindGivenUpNoncesIsFreed(t *testing.T) {
 	withValidators(t, func(t *testing.T, h *histories) {
 		recovery := h.loseQuorum(h.nodes[0])
 		h.cut(0) // Otherwise its records reach the others by gossip.
+		h.nodes[0].cfg.MineAlone = true
 		h.adopt(h.nodes[0], recovery)
 		for _, name := range []string{"lone-1_", "lone-3_"} {
 			if !h.try(0, name) {
@@ -224,6 +226,39 @@ func TestRecoveryFlagAdmitsOnlyTheNamedRecovery(t *testing.T) {
 					t.Errorf("--recovery %q: want status %d and %q, got %d and %s", c.flag, c.code, c.text, code, &errs.text)
 				}
 			}
+		}
+	})
+}
+
+// The first half has the second batch, and loses. The log goes on in the other half, and each run is a new process.
+func TestLogGetsBackTheBatchThatASplitHasLost(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	defer func(before func() http.RoundTripper) { apiTransport = before }(apiTransport)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistories(t, 0, false)
+		defer h.close()
+		run := func() {
+			if !h.command(t.Context(), "record @app.log --lines --key log --receipt @app.receipts") {
+				t.Fatal("cannot record the log")
+			}
+		}
+		run()
+		h.cut(1, 3)
+		h.appendLine()
+		run()
+		h.nodes[0].stop()
+		h.nodes[2].stop()
+		time.Sleep(time.Minute)
+		h.appendLine()
+		run()
+		h.cut()
+		h.start(h.nodes[0])
+		h.start(h.nodes[2])
+		h.awaitOneLedger(h.nodes)
+		run()
+		h.awaitValidLog()
+		if left, _ := filepath.Glob(filepath.Join(h.dir, ".*")); len(left) > 0 {
+			t.Errorf("want no hidden file, got %v", left)
 		}
 	})
 }

@@ -89,8 +89,7 @@ func (rec *recorder) finish(group []*request, records []recorded) []error {
 func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 	r.earlier = sent.Transaction
 	if r.earlier == nil { // nothing is on its way
-		back, _ := rec.hasReturned(ctx, r.key) // after an error, Signed asks again
-		rec.finish([]*request{r}, []recorded{{id: back}})
+		rec.finish([]*request{r}, []recorded{{id: rec.awaitCertainty(ctx, r)}})
 		if r.hasEnded() {
 			return
 		}
@@ -112,6 +111,18 @@ func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 		return
 	}
 	rec.send(ctx, r)
+}
+
+// awaitCertainty is hasReturned for a request that must not be sent while the nodes cannot tell. Signed would
+// refuse its whole batch.
+func (rec *recorder) awaitCertainty(ctx context.Context, r *request) chain.Hash {
+	for {
+		back, err := rec.hasReturned(ctx, r.key)
+		if err == nil || !sleep(ctx, retryPause) {
+			return back
+		}
+		rec.delayed(r, err)
+	}
 }
 
 // delayed notes why a request has to wait, or nil.

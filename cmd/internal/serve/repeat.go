@@ -21,7 +21,7 @@ var errReturned = errors.New("a record that the node had lost is back")
 func (rec *recorder) Signed(batch []sendhook.Signed) error {
 	for _, s := range batch {
 		if back, err := rec.hasReturned(context.Background(), s.Request); err != nil {
-			return err
+			return errors.New(err.Error()) // Without its code it ends the calls at once, and retry holds back only this request.
 		} else if back != (chain.Hash{}) {
 			return errReturned
 		}

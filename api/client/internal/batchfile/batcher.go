@@ -205,6 +205,7 @@ func (b *Batcher) land(r *chain.Receipt) error {
 		return *b.revoked.Load()
 	}
 	b.loss.checked = time.Now()
+	b.warnOfDoubt()
 	return b.File.addReceipt(r)
 }
 

@@ -3,7 +3,7 @@ package batchfile
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -17,11 +17,11 @@ const idleCheck = 5 * time.Second
 
 // lossWatch is what a batcher knows about blocks that the chain has given up.
 type lossWatch struct {
-	checked time.Time // when the last receipt arrived, or the node was last asked about it
+	checked time.Time             // when the last receipt arrived, or the node was last asked about it
+	doubt   atomic.Pointer[error] // why the nodes could not tell, until the user is warned
 
-	turn     chan struct{}    // holds one while lost batches are recorded
-	restored *chain.Receipt   // a receipt that is given up, and whose batches are back; guarded by turn
-	doubted  []*chain.Receipt // of which the nodes could not say whether they are given up; guarded by turn
+	turn     chan struct{}  // holds one while lost batches are recorded
+	restored *chain.Receipt // a receipt that is given up, and whose batches are back; guarded by turn
 }
 
 // IsGivenUp reports whether the chain has lost the block to which a receipt leads. It is false for a
@@ -47,31 +47,32 @@ func isUncertain(err error) bool {
 func (b *Batcher) restoreEarlier(ctx context.Context) error {
 	b.loss.turn <- struct{}{}
 	defer func() { <-b.loss.turn }()
-	if held := b.File.Snapshot().Receipt; held != nil && held != b.loss.restored && !slices.Contains(b.loss.doubted, held) {
-		b.loss.doubted = append(b.loss.doubted, held)
+	held := b.File.Snapshot().Receipt
+	if held == nil || b.sender.Node == nil {
+		return nil
 	}
-	return b.resolveDoubts(ctx)
+	if err := b.File.resolveDoubts(ctx, b.sender); err != nil || held == b.loss.restored {
+		return err
+	}
+	isGivenUp, err := b.sender.Node.IsGivenUp(ctx, held.Tip.Cursor())
+	if isGivenUp {
+		return b.restore(ctx, held)
+	}
+	if !isUncertain(err) {
+		return err
+	}
+	isNew, errNoting := b.File.addDoubt(ctx, b.sender, held)
+	if isNew && errNoting == nil {
+		b.loss.doubt.Store(&err)
+	}
+	return errNoting
 }
 
-// resolveDoubts restores the batches of each doubted receipt that is given up. The caller has the turn.
-func (b *Batcher) resolveDoubts(ctx context.Context) error {
-	if b.sender.Node == nil {
-		b.loss.doubted = nil
+// warnOfDoubt tells the user that the log has gone on without some of its batches.
+func (b *Batcher) warnOfDoubt() {
+	if why := b.loss.doubt.Swap(nil); why != nil {
+		b.Warn(fmt.Errorf("the node lacks earlier batches of %s, and they are recorded again if they turn out to be lost, so continue the log later: %w", b.File.Path, *why))
 	}
-	for _, held := range slices.Clone(b.loss.doubted) {
-		isGivenUp, err := b.sender.Node.IsGivenUp(ctx, held.Tip.Cursor())
-		if isUncertain(err) {
-			continue
-		}
-		if isGivenUp {
-			err = b.restore(ctx, held)
-		}
-		if err != nil {
-			return err
-		}
-		b.loss.doubted = slices.DeleteFunc(b.loss.doubted, func(r *chain.Receipt) bool { return r == held })
-	}
-	return nil
 }
 
 func (b *Batcher) restore(ctx context.Context, held *chain.Receipt) error {
@@ -85,16 +86,10 @@ func (b *Batcher) restore(ctx context.Context, held *chain.Receipt) error {
 	return nil
 }
 
-// hasLostEarlier reports whether the chain has by now given up a receipt that a later one has replaced in the file.
-func (b *Batcher) hasLostEarlier(ctx context.Context) bool {
+func (b *Batcher) hasEndedDoubt(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
-	b.loss.turn <- struct{}{}
-	defer func() { <-b.loss.turn }()
-	return slices.ContainsFunc(b.loss.doubted, func(held *chain.Receipt) bool {
-		isGivenUp, _ := IsGivenUp(ctx, b.sender, held)
-		return isGivenUp
-	})
+	return b.File.hasEndedDoubt(ctx, b.sender)
 }
 
 // checkWhileIdle has the last receipt renewed if the chain has given it up. It asks the node from time
@@ -107,7 +102,7 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 	if b.hasLostReceipt(ctx) {
 		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery, so the file gets a new one: replace its copies", b.File.Path))
 		b.Prepare = func(ctx context.Context) error { return b.File.RenewLog(ctx, b.sender) }
-	} else if b.hasLostEarlier(ctx) {
+	} else if b.hasEndedDoubt(ctx) {
 		b.Prepare = b.restoreEarlier
 	}
 	b.loss.checked = time.Now()

@@ -52,6 +52,11 @@ func (f *File) recordLost(ctx context.Context, s Chain, last string) error {
 	if err != nil || len(lost) == 0 {
 		return err
 	}
+	return recordAgain(ctx, s, lost, last)
+}
+
+// recordAgain is recordLost for the batches that are known to be lost, the oldest first.
+func recordAgain(ctx context.Context, s Chain, lost []record.Batch, last string) error {
 	if s.Node != nil {
 		next, err := logchain.Next(ctx, s.Node, s.Address(), loglink.HashOf(last))
 		if err != nil {

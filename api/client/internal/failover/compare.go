@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
@@ -36,23 +37,22 @@ func (s *Selector) compare(subject answer, callsWait bool) verdict {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), proofTime)
 	defer cancel()
-	voters, unproved := s.voters(ctx, subject)
+	voters, invalid := s.voters(ctx, subject)
 	dispute, winners := decide(voters, func(a, b voter) bool { return s.haveOneHistory(ctx, a, b) })
-	v := verdict{dispute: dispute}
-	switch {
-	case dispute != nil && len(winners) == 0:
-		v.why = dispute
-	case slices.ContainsFunc(winners, func(w voter) bool { return w.node == subject.node }):
-	case unproved == nil:
-		v.why = dispute
-		v.instead = winners
-	case errors.Is(unproved, ErrBadProof) && len(winners) > 0:
-		v.why = unproved
-		v.instead = winners
-	case subject.report.Recoveries != "": // Only a comparison can show that a recovery is not a lone one.
-		v.why = unproved
+	if len(winners) == 0 && invalid == nil { // Only proofs can stop the client.
+		proved := slices.DeleteFunc(voters, func(v voter) bool { return !v.isProved })
+		dispute, winners = decide(proved, func(a, b voter) bool { return s.haveOneHistory(ctx, a, b) })
+		if dispute == nil {
+			return verdict{}
+		}
 	}
-	return v
+	switch {
+	case slices.ContainsFunc(winners, func(w voter) bool { return w.node == subject.node }):
+		return verdict{dispute: dispute}
+	case invalid != nil && (dispute == nil || len(winners) > 0):
+		return verdict{why: invalid, instead: winners}
+	}
+	return verdict{dispute: dispute, why: dispute, instead: winners}
 }
 
 // dissenters returns the nodes that claim another history than the subject. While calls wait, it stops asking
@@ -105,7 +105,7 @@ func (s *Selector) agreesWith(ctx context.Context, subject answer, node int) (bo
 		return false, err
 	case report.Genesis != subject.report.Genesis:
 		return false, ErrOtherChain
-	case report.Recoveries != subject.report.Recoveries:
+	case report.hasOtherRecoveries(subject.report):
 		return false, nil
 	case report.Settled.Height < subject.report.Settled.Height:
 		return s.hasBlock(ctx, subject, report.Settled)
@@ -128,17 +128,17 @@ func (s *Selector) hasBlock(ctx context.Context, a answer, block chain.Cursor) (
 	return hash == block.Hash, err
 }
 
-// voters returns the subject and the nodes that are up to date, as far as they prove their histories. It also
+// voters returns the subject and the nodes that are up to date, unless their proofs are wrong. It also
 // returns why the subject is not among them, or nil.
-func (s *Selector) voters(ctx context.Context, subject answer) (voters []voter, unproved error) {
+func (s *Selector) voters(ctx context.Context, subject answer) (voters []voter, invalid error) {
 	all := make([]voter, s.cfg.Nodes)
 	var asking sync.WaitGroup
 	for node := range all {
 		asking.Go(func() { all[node] = s.askForProof(ctx, subject, node) })
 	}
 	asking.Wait()
-	unproved = all[subject.node].err
-	return slices.DeleteFunc(all, func(v voter) bool { return v.err != nil }), unproved
+	invalid = all[subject.node].err
+	return slices.DeleteFunc(all, func(v voter) bool { return v.err != nil }), invalid
 }
 
 func (s *Selector) askForProof(ctx context.Context, subject answer, node int) voter {
@@ -149,19 +149,30 @@ func (s *Selector) askForProof(ctx context.Context, subject answer, node int) vo
 			v.err = whyUnfit(v.report, subject.report.Genesis)
 		}
 	}
-	if v.err == nil {
-		v.proof, v.err = s.cfg.Prove(ctx, node)
+	if v.err != nil {
+		return v
 	}
-	if v.err == nil && v.proof.Genesis != subject.report.Genesis {
+	proof, err := s.cfg.Prove(ctx, node)
+	switch {
+	case err == nil && proof.Genesis != subject.report.Genesis:
 		v.err = fmt.Errorf("%w: %w", ErrBadProof, ErrOtherChain)
+	case err == nil:
+		v.proof = proof
+		v.isProved = true
+		v.report.Recoveries = chainview.JoinRecoveries(proof.Recoveries)
+		v.report.IsPartial = false
+	case errors.Is(err, ErrBadProof), errors.Is(err, ErrUntrusted):
+		v.err = err
+	default:
+		v.proof = Proof{Block: v.report.Settled, Recoveries: v.report.Recoveries.Hashes()}
 	}
 	return v
 }
 
-// haveOneHistory is false only if that is proved. Two nodes with different recoveries have made different
+// haveOneHistory is false only if verified headers show that. Two nodes with different recoveries have made different
 // decisions, so their final blocks differ at the latest from the next one on.
 func (s *Selector) haveOneHistory(ctx context.Context, a, b voter) bool {
-	if !slices.Equal(a.proof.Recoveries, b.proof.Recoveries) {
+	if a.report.hasOtherRecoveries(b.report) {
 		return false
 	}
 	if a.proof.Block.Height > b.proof.Block.Height {

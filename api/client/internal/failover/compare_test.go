@@ -44,6 +44,9 @@ func (c *cluster) blockAt(_ context.Context, node int, height uint64) (chain.Has
 
 func (c *cluster) prove(_ context.Context, node int) (Proof, error) {
 	n := c.node(node)
+	if n.hasNoProof {
+		return Proof{}, errTimeout
+	}
 	if n.lies {
 		return Proof{}, ErrBadProof
 	}
@@ -58,6 +61,13 @@ func (c *cluster) fork(branch byte, recoveries []chain.Hash, nodes ...int) {
 			c.nodes[i].Recoveries = chainview.JoinRecoveries(recoveries)
 		}
 	})
+}
+
+// downgrade makes nodes behave like an earlier release.
+func (c *cluster) downgrade(nodes ...int) {
+	for _, i := range nodes {
+		c.nodes[i].hasNoProof, c.nodes[i].IsPartial = true, true
+	}
 }
 
 // readFor keeps a client busy for a time, and returns the node that has answered last.
@@ -92,6 +102,11 @@ func TestFirstChoiceAmongHistories(t *testing.T) {
 		"a tie of two recoveries stops":   {func(c *cluster) { c.fork(1, lone, 0); c.fork(2, second, 1); c.nodes[2].down = true }, stops},
 		"a claim without proof is none":   {func(c *cluster) { c.fork(1, nil, 1); c.nodes[1].lies = true; c.nodes[2].down = true }, 0},
 		"and its node is passed over":     {func(c *cluster) { c.fork(1, nil, 0); c.nodes[0].lies = true; c.nodes[2].down = true }, 1},
+		"older nodes outvote a recovery":  {func(c *cluster) { c.fork(1, lone, 0); c.downgrade(1, 2) }, 1},
+		"also that of an older node":      {func(c *cluster) { c.fork(1, lone, 0); c.downgrade(0, 1, 2) }, 1},
+		"they need not show a proper one": {func(c *cluster) { c.fork(0, lone, 0); c.downgrade(0, 1, 2) }, 0},
+		"nor beside an upgraded node":     {func(c *cluster) { c.fork(0, lone, 0); c.downgrade(1, 2) }, 0},
+		"and they never stop a client":    {func(c *cluster) { c.fork(1, nil, 0); c.downgrade(1); c.nodes[2].down = true }, 0},
 		"a shorter chain is no dispute":   {func(c *cluster) { c.nodes[1].Settled.Height = 7; c.nodes[2].down = true }, 0},
 		"a split without validators": {func(c *cluster) {
 			c.fork(1, nil, 0)

@@ -19,6 +19,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,7 +46,17 @@ type Report struct {
 	Validators bool         // its chain has some
 	Settled    chain.Cursor // its last settled block; an earlier release may not say the hash
 	Recoveries chainview.Recoveries
+	IsPartial  bool  // the node is of an earlier release, so Recoveries has only those that its proofs have shown
 	Behind     error // why it may lack the latest blocks, or nil
+}
+
+// hasOtherRecoveries reports whether one of two nodes is certain to lack a recovery of the other.
+func (r Report) hasOtherRecoveries(other Report) bool {
+	lacks := func(a, b Report) bool {
+		own := a.Recoveries.Hashes()
+		return !a.IsPartial && slices.ContainsFunc(b.Recoveries.Hashes(), func(hash chain.Hash) bool { return !slices.Contains(own, hash) })
+	}
+	return lacks(r, other) || lacks(other, r)
 }
 
 // Config describes the nodes, which are numbered from 0.
@@ -101,6 +112,7 @@ type Selector struct {
 	validators     bool                 // the chain has some
 	floor          chain.Cursor         // the remembered block of rule 3
 	recoveries     chainview.Recoveries // with which the node in use was last compared
+	isPartial      bool                 // as in its Report
 	insistingSince time.Time            // when a successor was first passed over only by rule 3, or zero
 	watching       bool                 // a comparison runs beside the calls
 	reported       time.Time            // when a dispute was last reported

@@ -27,6 +27,7 @@ type fakeNode struct {
 	down, frozen bool
 	distance     time.Duration // until the answer of a probe arrives
 	branch       byte          // of its blocks above forkHeight
+	hasNoProof   bool          // like an earlier release
 	lies         bool          // its proofs are wrong
 }
 

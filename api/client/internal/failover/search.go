@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
@@ -44,11 +43,11 @@ const (
 
 // search is one attempt to find a fit node.
 type search struct {
-	cause      cause
-	from       int
-	genesis    chain.Hash
-	floor      chain.Cursor         // the remembered block
-	recoveries chainview.Recoveries // of its history
+	cause   cause
+	from    int
+	genesis chain.Hash
+	floor   chain.Cursor // the remembered block
+	history Report       // has the recoveries of that block
 
 	done    chan struct{} // closed when the fields below are set
 	hasNode bool          // it has confirmed the node in use, or found another one
@@ -112,7 +111,7 @@ func (s *Selector) startSearch(at *session, cause cause, why error) *search {
 	}
 	if s.search == nil {
 		s.search = &search{
-			cause: cause, from: s.state.Node, genesis: s.genesis, floor: s.floor, recoveries: s.recoveries,
+			cause: cause, from: s.state.Node, genesis: s.genesis, floor: s.floor, history: Report{Recoveries: s.recoveries, IsPartial: s.isPartial},
 			done: make(chan struct{}), unfit: make([]error, s.cfg.Nodes),
 		}
 		s.search.unfit[s.state.Node] = why
@@ -258,7 +257,7 @@ func (s *Selector) examine(ctx context.Context, f *search, node int) judged {
 		a.lacks = fmt.Errorf("%w: it has block %d of %d", ErrLags, a.report.Settled.Height, f.floor.Height)
 	case !has:
 		a.lacks = fmt.Errorf("%w: it has another block at height %d", ErrLags, f.floor.Height)
-	case a.report.Recoveries != f.recoveries:
+	case a.report.hasOtherRecoveries(f.history):
 		a.lacks = fmt.Errorf("%w: it has adopted other recoveries", ErrLags)
 	}
 	return a
@@ -317,6 +316,7 @@ func (s *Selector) conclude(f *search, found *answer) (_ State, isChange bool) {
 	s.genesis = found.report.Genesis
 	s.validators = found.report.Validators
 	s.recoveries = found.report.Recoveries
+	s.isPartial = found.report.IsPartial
 	s.insistingSince = time.Time{}
 	if found.node == f.from {
 		return s.state, false

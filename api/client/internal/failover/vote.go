@@ -15,10 +15,12 @@ type Proof struct {
 	Recoveries []chain.Hash // on which it depends
 }
 
-// voter is a node that has proved its history.
+// voter is a node with its history. A node that gives no proof in time, like one of an earlier release with a
+// long ledger, votes with its claim. Otherwise a recovery, which has no signatures either, would win by default.
 type voter struct {
 	answer
-	proof Proof
+	proof    Proof
+	isProved bool
 }
 
 // Side is the nodes that have one history.
