@@ -51,6 +51,8 @@ type Client struct {
 
 	list *nodeList // nil for one node; otherwise its clients have the addresses and all that belongs to them
 
+	isListed bool // it is one of the clients of a list, which leaves a node that is cut off
+
 	localDir *string                // of UseLocalToken
 	demanded atomic.Pointer[access] // set once the node has demanded a token: the one that was found
 
@@ -61,6 +63,8 @@ type Client struct {
 	tlsTransport atomic.Pointer[derivedTransport] // nil until httpFor needs it
 
 	highWater highWater
+	missed    atomic.Pointer[time.Time]            // when noteMiss has last reported a miss
+	connected atomic.Pointer[time.Time]            // when an answer has last said that its node is not cut off
 	adopted   atomic.Pointer[chainview.Recoveries] // the recoveries that the node has last shown, or nil
 	trusted   []chain.Hash                         // of TrustRecoveries; nil trusts all
 
@@ -193,8 +197,10 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, c.unreachable(errors.Unwrap(err))
 	}
-	c.noteCutOff(resp.Header)
 	err = c.judge(resp.Header, mark, r)
+	if r.stale == "" {
+		c.noteCutOff(resp.Header)
+	}
 	if err == nil {
 		err = c.checkResponse(resp, path, wantType)
 	}

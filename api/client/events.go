@@ -266,7 +266,7 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		} else {
 			err = s.handle(m)
 			if err == nil && m.Event == EventStart && r.view.Known && !s.bare {
-				s.beginTrail(ctx, node, r.view.Settled.Height)
+				s.beginTrail(ctx, node, r.view)
 			}
 			m = &Message{}
 		}

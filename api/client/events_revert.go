@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 // A node can revert only the blocks that it has. If a stream changes to a node that has never seen its last
@@ -27,7 +28,12 @@ func (s *subscription) followTrail(e Event) {
 }
 
 // beginTrail reads the headers above the settled block, since the stream may begin at one that is given up later.
-func (s *subscription) beginTrail(ctx context.Context, node *Client, settled uint64) {
+// After a recovery, which may be a lone one, that also holds for settled blocks.
+func (s *subscription) beginTrail(ctx context.Context, node *Client, view chainview.View) {
+	settled := view.Settled.Height
+	if view.Recoveries != "" {
+		settled = 0
+	}
 	if len(s.trail) > 0 || s.at.Height <= settled || !s.wantsBlocks() {
 		return
 	}

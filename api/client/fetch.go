@@ -15,11 +15,12 @@ import (
 
 // reply is one answer of one node, with all that is needed to judge it.
 type reply struct {
-	raw   []byte // nil for a problem
-	view  chainview.View
-	lag   string        // why the node says that its denial may be premature, or ""
-	pause time.Duration // after which a node that is behind may have what was asked for, or 0
-	stale string        // why the answer is older than an earlier one, or ""
+	raw    []byte // nil for a problem
+	view   chainview.View
+	lag    string        // why the node says that its denial may be premature, or ""
+	pause  time.Duration // after which a node that is behind may have what was asked for, or 0
+	cutOff string        // the value of CutOffHeader
+	stale  string        // why the answer is older than an earlier one, or ""
 }
 
 func get[T any](ctx context.Context, c *Client, path string) (T, error) {
@@ -71,8 +72,8 @@ func (c *Client) fetchReply(ctx context.Context, method, path string, body any) 
 	}
 }
 
-// fetchOnce sends a request without waiting for anything. It only repeats a read whose answer is stale,
-// or lacks the coverage of its context.
+// fetchOnce sends a request without waiting for anything. It only repeats a read that another node behind the
+// same address may answer better: one that has missed, or whose answer lacks the coverage of its context.
 func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (r reply, err error) {
 	if c.list != nil {
 		return c.fetchFromList(ctx, method, path, body)
@@ -81,7 +82,7 @@ func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (
 	for range staleTries {
 		r, err = c.exchange(ctx, method, path, body)
 		lacking = coverageOf(ctx).admit(r.view)
-		if r.stale == "" && lacking == "" {
+		if !c.noteMiss(r, err) && lacking == "" || method != http.MethodGet {
 			break
 		}
 	}
@@ -89,6 +90,30 @@ func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (
 		return reply{}, passing(CodeBehind, "the node at %s lacks %s, which an earlier answer has shown: wait, or use another node", c.base, lacking)
 	}
 	return r, err
+}
+
+// noteMiss reports whether a request may have reached the wrong node behind a balancer: the answer is stale, or
+// is status 502, or comes from a node that is cut off although the address has just had one that is not.
+func (c *Client) noteMiss(r reply, err error) bool {
+	now := time.Now()
+	if r.view.Known && r.cutOff == "no" && !c.isListed {
+		c.connected.Store(&now)
+	}
+	away := awayOf(err)
+	isBadGateway := away != nil && away.status == http.StatusBadGateway
+	isCutOff := r.cutOff != "" && r.cutOff != "no" && isRecent(c.connected.Load())
+	if r.stale == "" && !isBadGateway && !isCutOff {
+		return false
+	}
+	c.missed.Store(&now)
+	return true
+}
+
+func isRecent(t *time.Time) bool { return t != nil && time.Since(*t) < insistFor }
+
+// missesNodes reports whether some of the latest requests to the address in use have reached no useful node.
+func (c *Client) missesNodes() bool {
+	return isRecent(c.inUse().missed.Load())
 }
 
 // exchange sends one request to one node, and reads its response.
@@ -118,7 +143,7 @@ func (c *Client) exchange(ctx context.Context, method, path string, body any) (r
 
 // judge fills a reply from the headers of a response, whose request was sent at a high-water mark.
 func (c *Client) judge(h http.Header, mark uint64, r *reply) error {
-	*r = reply{view: chainview.Parse(h)}
+	*r = reply{view: chainview.Parse(h), cutOff: h.Get(CutOffHeader)}
 	if code := h.Get(BehindCodeHeader); code != "" && code != rememberedUnreachable {
 		r.lag = cmp.Or(h.Get(BehindHeader), code)
 	}

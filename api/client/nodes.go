@@ -40,6 +40,7 @@ func newList(addresses []string) *Client {
 	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, list: l, recoveries: new(sync.Map)}
 	for _, address := range addresses {
 		node := newSingle(address)
+		node.isListed = true
 		l.clients = append(l.clients, node)
 		l.provers = append(l.provers, &prover{turn: make(chan struct{}, 1)})
 		c.err = cmp.Or(c.err, node.err)

@@ -40,7 +40,7 @@ func (c *Client) receipt(ctx context.Context, id chain.Hash, query url.Values) (
 	if err != nil {
 		return nil, err
 	}
-	c.warnOfRecoveries(r)
+	c.warnOfRecoveries(r.Finality.Recoveries())
 	return r, nil
 }
 
@@ -114,15 +114,15 @@ func (c *Client) useRules(rules *chain.Rules) *receiptcheck.Verifier {
 	return v
 }
 
-// warnOfRecoveries reports each recovery of a receipt once. It has no signatures, so a node could invent one.
-func (c *Client) warnOfRecoveries(r *chain.Receipt) {
+// warnOfRecoveries reports each recovery once. It has no signatures, so a node could invent one.
+func (c *Client) warnOfRecoveries(hashes []chain.Hash) {
 	if c.trusted != nil { // The user has named each of them.
 		return
 	}
-	for _, hash := range r.Finality.Recoveries() {
+	for _, hash := range hashes {
 		if _, warned := c.recoveries.LoadOrStore(hash, struct{}{}); !warned {
 			c.warn(Diagnosis{Code: CodeRecovery, Detail: fmt.Sprintf(
-				"receipts depend on the recovery %s, which has no signatures: compare this hash with the one that the validators' operators have agreed on", hash)})
+				"the chain and its receipts depend on the recovery %s, which has no signatures: compare this hash with the one that the validators' operators have agreed on", hash)})
 		}
 	}
 }

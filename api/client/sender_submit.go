@@ -82,6 +82,9 @@ func (d *driver) resubmit(ctx context.Context) error {
 		return nil
 	}
 	slices.SortFunc(txs, compareNonces)
+	if d.client.missesNodes() { // A balancer that takes turns may give each submission after a read to the same node.
+		d.client.submitEach(ctx, txs)
+	}
 	for i, err := range d.submit(context.WithValue(ctx, persistenceKey{}, persistence{writes: true}), txs) {
 		if err != nil && refusal(err) == nil {
 			return err

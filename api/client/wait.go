@@ -262,6 +262,8 @@ func (g *receiptGoal) step(ctx context.Context) (done bool, err error) {
 	switch p, _ := errors.AsType[*Problem](err); {
 	case p != nil && p.Status == http.StatusConflict: // too early, or after a reorg
 		return false, nil
+	case p != nil && p.BehindCode != "" && s.Included != nil: // Another node behind the same address has answered.
+		return false, nil
 	case cannotMakeReceipt(err):
 		return false, &codedError{fmt.Errorf("the node at %s cannot make the receipt: %w", g.client.Redacted(), p), CodeOf(p), false}
 	case r == nil || s.Included == nil || r.Header.Hash != s.Included.Block:

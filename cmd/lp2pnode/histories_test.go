@@ -298,9 +298,12 @@ func (h *histories) properRecovery() {
 }
 
 // counts returns how often the ledger has each name, and each record of the log.
-func (h *histories) counts() map[string]int {
+// The second node is on the winning side of each scene.
+func (h *histories) counts() map[string]int { return h.countsAt(1) }
+
+func (h *histories) countsAt(node int) map[string]int {
 	counts := map[string]int{}
-	c := client.New(virtualAddress(1)) // It is on the winning side of each scene.
+	c := client.New(virtualAddress(node))
 	c.HTTP.Transport = h.virtualNetwork
 	for height := uint64(1); ; {
 		blocks, err := c.Blocks(h.t.Context(), height, 100)

@@ -199,6 +199,9 @@ func TestRecoveryFlagAdmitsOnlyTheNamedRecovery(t *testing.T) {
 		recovery := h.loseQuorum(h.nodes[0])
 		h.adopt(h.nodes[0], recovery)
 		hash := recovery.Hash().String()
+		if _, _, errs := execute(t, h.env, "record", "--text", "x", "--key", "files", "--wait", "--api", virtualAddress(0)); !strings.Contains(errs, "depend on the recovery "+hash) {
+			t.Errorf("want a warning without the flag, got %s", errs)
+		}
 		silent := roundTripFunc(func(r *http.Request) (*http.Response, error) { // like an earlier release, or a dishonest node
 			response, err := h.RoundTrip(r)
 			if err == nil {
@@ -259,6 +262,39 @@ func TestLogGetsBackTheBatchThatASplitHasLost(t *testing.T) {
 		h.awaitValidLog()
 		if left, _ := filepath.Glob(filepath.Join(h.dir, ".*")); len(left) > 0 {
 			t.Errorf("want no hidden file, got %v", left)
+		}
+	})
+}
+
+func TestBalancerThatTakesTurnsStarvesNoRecord(t *testing.T) {
+	withValidators(t, func(t *testing.T, h *histories) {
+		h.cut(1)
+		h.await("a node that knows it", func() bool { code, _ := h.nodes[1].CutOff(); return code != "" })
+		for name, other := range map[string]http.RoundTripper{
+			"a node that lags": h.nodes[1].api.Load(),
+			"status 502": roundTripFunc(func(*http.Request) (*http.Response, error) {
+				w := httptest.NewRecorder()
+				w.WriteHeader(http.StatusBadGateway)
+				return w.Result(), nil
+			}),
+		} {
+			var turn atomic.Int64
+			c := client.New(balancerAddress)
+			c.HTTP.Transport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+				if turn.Add(1)%2 == 0 {
+					return other.RoundTrip(r)
+				}
+				return h.nodes[0].api.Load().RoundTrip(r)
+			})
+			sender := client.NewSender(c, h.gatewayKey.Private(), client.SenderConfig{})
+			for i := range 5 {
+				text := fmt.Sprint(name, i)
+				ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+				if _, err := sender.RecordOnce(ctx, text); err != nil || h.countsAt(0)[text] != 1 {
+					t.Errorf("%s: want one record within 15 s, got %v", text, err)
+				}
+				cancel()
+			}
 		}
 	})
 }
