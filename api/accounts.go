@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
@@ -125,6 +126,7 @@ type recordsInput struct {
 	Hash  chain.Hash `path:"sha256" doc:"SHA-256 of a file or of a recorded text" example:"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"`
 	Limit int        `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"number of records"`
 	After string     `query:"after" doc:"height:index of the last record of the page before"`
+	From  string     `query:"from" doc:"only the transactions that this address has sent"`
 }
 
 // maxRecordData is how much of a record's data the list shows, in bytes.
@@ -141,29 +143,63 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]men
 	if err = cmp.Or(err, cannotDeny(h.node)); err != nil {
 		return nil, err
 	}
+	if in.From != "" {
+		return h.recordsFrom(ctx, in, after)
+	}
 	st := h.node.Ledger().Store()
 	found, err := st.TransactionsWithHashAfter(in.Hash, after, in.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("read records of %s: %w", in.Hash, err)
 	}
 	reader := blockReader{store: st}
-	tip := h.node.Ledger().Tip().Tip.Height
 	list := make([]mention, len(found))
 	for i, at := range found {
 		b, tx, err := reader.transaction(ctx, at)
 		if err != nil {
 			return nil, err
 		}
-		list[i].Truncated = len(tx.Data) > maxRecordData
-		list[i].Record = client.Record{
-			Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: b.Timestamp, Data: startOf(tx.Data),
-			Confirmations: tip - min(tip, at.Height) + 1, Final: h.isFinal(at.Height),
-		}
+		list[i] = mentionOf(at, tx, b.Timestamp)
 		if list[i].Organisation, err = nameOf(h.node, tx); err != nil {
 			return nil, err
 		}
 	}
-	return ok(list), nil
+	return ok(h.withConfirmations(list)), nil
+}
+
+// recordsFrom is records for one sender.
+func (h *handlers) recordsFrom(ctx context.Context, in *recordsInput, after *store.TxPos) (*output[[]mention], error) {
+	sender, err := people.Address(in.From)
+	if err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.from: %v", err)
+	}
+	list := []mention{}
+	for r, err := range h.node.Ledger().Store().MentionsFrom(ctx, in.Hash, sender, after) {
+		if err != nil {
+			return nil, fmt.Errorf("read records of %s: %w", in.Hash, err)
+		}
+		m := mentionOf(r.Location, r.Transaction, r.Timestamp)
+		m.Organisation = r.Organisation
+		list = append(list, m)
+		if len(list) == in.Limit {
+			break
+		}
+	}
+	return ok(h.withConfirmations(list)), nil
+}
+
+func mentionOf(at store.Location, tx *chain.Transaction, timestamp uint64) mention {
+	r := client.Record{Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: timestamp, Data: startOf(tx.Data)}
+	return mention{r, len(tx.Data) > maxRecordData}
+}
+
+// withConfirmations adds how deep in the chain each mention is.
+func (h *handlers) withConfirmations(list []mention) []mention {
+	tip := h.node.Ledger().Tip().Tip.Height
+	for i, m := range list {
+		list[i].Confirmations = tip - min(tip, m.Height) + 1
+		list[i].Final = h.isFinal(m.Height)
+	}
+	return list
 }
 
 // blockReader reads blocks. Several reads in a row are often of the same one.

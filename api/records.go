@@ -25,6 +25,7 @@ type findInput struct {
 	Order   string `query:"order" enum:"oldest,newest" default:"oldest" doc:"which come first"`
 	After   string `query:"after" doc:"the field next of the page before, or height:index of a record"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
+	Logs    string `query:"logs" enum:"batches,links" doc:"without sha256, subject and id: only the batches of logs, or only their links, which are their starts, ends and names"`
 
 	NoLogBatches bool `query:"no_log_batches" doc:"without sha256, subject and id: leave out the batches of logs, and the records of their starts and ends"`
 	WholeTexts   bool `query:"whole_texts" doc:"do not truncate texts and file names to 1024 bytes; a page ends after 2 MiB of records in either case"`
@@ -40,8 +41,8 @@ func (in *findInput) query() (q store.RecordQuery, err error) {
 		if err := in.addListFilters(&q); err != nil {
 			return q, err
 		}
-	case in.Prefix+in.Since+in.Until != "" || in.NoLogBatches:
-		return q, newProblem(http.StatusUnprocessableEntity, "query: prefix, since, until and no_log_batches filter the list of all records: leave out sha256, subject and id")
+	case in.Prefix+in.Since+in.Until+in.Logs != "" || in.NoLogBatches:
+		return q, newProblem(http.StatusUnprocessableEntity, "query: prefix, since, until, logs and no_log_batches filter the list of all records: leave out sha256, subject and id")
 	case in.SHA256 != "" && in.Subject+in.ID == "":
 		name = "sha256"
 		q.Hash, err = people.Hash(in.SHA256)

@@ -28,6 +28,7 @@ func (in *findInput) isList() bool {
 // addListFilters makes q a query for the list.
 func (in *findInput) addListFilters(q *store.RecordQuery) error {
 	q.NoLogBatches = in.NoLogBatches
+	q.Logs = in.Logs
 	if q.All, q.Prefix = true, people.Trim(in.Prefix); !utf8.ValidString(q.Prefix) {
 		return newProblem(http.StatusUnprocessableEntity, "query.prefix: want UTF-8, got %.60q", in.Prefix)
 	}

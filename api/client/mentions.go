@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net/http"
+	"net/url"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -19,13 +21,19 @@ func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Reco
 	return c.MentionsFrom(ctx, sha256, "")
 }
 
-// MentionsFrom is like Mentions for the transactions of one sender, or of all if from is empty. It does
-// not download the long data of others, who can mention any hash.
+// MentionsFrom is like Mentions for the transactions of one sender, or of all if from is empty. The
+// mentions of others, who can mention any hash, do not count towards the 10,000. The node leaves them
+// out, unless it is of an earlier release.
 func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain.Address) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		after := ""
-		for range maxMentions / maxPage {
-			page, err := c.listMentions(unconfirmed(ctx), sha256, maxPage, after)
+		filter := from // empty once the node has refused it
+		for count := 0; count < maxMentions; {
+			page, err := c.listMentionsFrom(unconfirmed(ctx), sha256, filter, maxPage, after)
+			if filter != "" && hasStatus(err, http.StatusUnprocessableEntity) {
+				filter = ""
+				continue
+			}
 			if err != nil {
 				yield(Record{}, err)
 				return
@@ -34,6 +42,7 @@ func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain
 				if from != "" && r.From != from {
 					continue
 				}
+				count++
 				if err := c.completeMention(ctx, &r); err != nil {
 					yield(Record{}, err)
 					return
@@ -58,7 +67,15 @@ func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain
 
 // listMentions returns a page as the node sends it, with long data truncated.
 func (c *Client) listMentions(ctx context.Context, sha256 chain.Hash, limit int, after string) ([]Record, error) {
+	return c.listMentionsFrom(ctx, sha256, "", limit, after)
+}
+
+// listMentionsFrom is listMentions for one sender, or for all if from is empty.
+func (c *Client) listMentionsFrom(ctx context.Context, sha256 chain.Hash, from chain.Address, limit int, after string) ([]Record, error) {
 	path := fmt.Sprintf("/v1/records/%s?limit=%d", sha256, limit)
+	if from != "" {
+		path += "&from=" + url.QueryEscape(string(from))
+	}
 	if after != "" {
 		path += "&after=" + after
 	}

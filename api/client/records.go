@@ -23,11 +23,12 @@ type RecordQuery struct {
 	Subject string
 	ID      chain.Hash // of a transaction
 
-	// All selects every record. Each of the next four fields selects a part of them, and implies All.
+	// All selects every record. Each of the next five fields selects a part of them, and implies All.
 	All          bool
 	Prefix       string    // of the file name or the subject; case and accents do not count
 	Since, Until time.Time // of the block, both included; zero is no bound
 	NoLogBatches bool      // leaves out the batches of logs, and the records of their starts and ends
+	Logs         string    // "batches" selects only the batches of logs, and "links" only their starts, ends and names
 
 	From         chain.Address // if not empty, only its records
 	Organisation string        // instead of From: only the records of its keys
@@ -87,8 +88,8 @@ func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 // listRecords returns a page as the node sends it, with long texts truncated.
 func (c *Client) listRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
 	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
-	if q.NoLogBatches && hasStatus(err, http.StatusUnprocessableEntity) {
-		return c.dropLogBatches(ctx, q)
+	if q.filtersLogs() && hasStatus(err, http.StatusUnprocessableEntity) {
+		return c.filterLogs(ctx, q)
 	}
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
 		return nil, fmt.Errorf("the node at %s %w", c.Redacted(), ErrNoLookup)
@@ -99,15 +100,25 @@ func (c *Client) listRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 	return page, err
 }
 
-// dropLogBatches applies NoLogBatches for a release that does not know it. If the node has refused
+// filterLogs applies NoLogBatches and Logs for a release that does not know them. If the node has refused
 // the query for another reason, it does so again.
-func (c *Client) dropLogBatches(ctx context.Context, q RecordQuery) (*RecordPage, error) {
-	q.All, q.NoLogBatches = true, false
-	page, err := c.listRecords(ctx, q)
+func (c *Client) filterLogs(ctx context.Context, q RecordQuery) (*RecordPage, error) {
+	kind := logdata.Kind(q.Logs)
+	if kind != "" && kind != logdata.Batches && kind != logdata.Links {
+		return nil, fmt.Errorf("RecordQuery.Logs: want %s or %s, got %.40q", logdata.Batches, logdata.Links, kind)
+	}
+	all := q
+	all.All = true
+	all.NoLogBatches = false
+	all.Logs = ""
+	page, err := c.listRecords(ctx, all)
 	if err != nil {
 		return nil, err
 	}
-	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool { return r.Subject == "" && logdata.Match(r.Text) })
+	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool {
+		isLeftOut := q.NoLogBatches && r.Subject == "" && logdata.Match(r.Text)
+		return isLeftOut || kind != "" && logdata.KindOf(r.Subject, r.Text, r.Withdrawal) != kind
+	})
 	return page, nil
 }
 
@@ -152,8 +163,10 @@ func (c *Client) LastRecord(ctx context.Context, subject string, key chain.Addre
 	}
 }
 
+func (q RecordQuery) filtersLogs() bool { return q.NoLogBatches || q.Logs != "" }
+
 func (q RecordQuery) isList() bool {
-	return q.All || q.NoLogBatches || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
+	return q.All || q.filtersLogs() || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
 }
 
 func (q RecordQuery) values() url.Values {
@@ -171,6 +184,7 @@ func (q RecordQuery) values() url.Values {
 	set("since", q.Since.UTC().Format(milliseconds), !q.Since.IsZero())
 	set("until", q.Until.UTC().Format(milliseconds), !q.Until.IsZero())
 	set("no_log_batches", "true", q.NoLogBatches)
+	set("logs", q.Logs, q.Logs != "")
 	set("from", string(q.From), q.From != "")
 	set("from", q.Organisation, q.Organisation != "")
 	set("order", "newest", q.NewestFirst)

@@ -210,10 +210,12 @@ func (w *writer) change(b *Batch) error {
 		}
 	}
 	w.set(tipKey, w.tip.Hash[:])
-	if listed, err := w.disk.isListed(tip.Header.Hash); err != nil {
-		return err
-	} else if listed {
-		w.set(listedKey, w.tip.Hash[:])
+	for _, part := range listedKeys {
+		if listed, err := w.disk.isListed(part, tip.Header.Hash); err != nil {
+			return err
+		} else if listed {
+			w.set(part, w.tip.Hash[:])
+		}
 	}
 	if b.rollback {
 		err = w.deleteAbove(fork.Height)

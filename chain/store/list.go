@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/records/logdata"
 )
 
 const (
@@ -35,8 +37,10 @@ func (s *listSearch) fill(page *RecordPage) error {
 	if err != nil {
 		return err
 	}
-	if listed, err := s.isListed(tip); !listed {
-		return cmp.Or(err, errNotListed)
+	for _, part := range listedKeys {
+		if listed, err := s.isListed(part, tip); !listed && (s.Logs != "" || bytes.Equal(part, listedKey)) {
+			return cmp.Or(err, errNotListed)
+		}
 	}
 	s.prefix = fold(s.Prefix)
 	if err := s.setHeights(page.Height); err != nil || s.low >= s.high {
@@ -121,6 +125,10 @@ func (s *listSearch) firstHeightAt(timestamp uint64) (uint64, error) {
 // lists iterates over the list rows that may have records of the query. It reads the fewest that
 // an index allows. A block without records may come as a row without a value.
 func (s *listSearch) lists(yield func(row, error) bool) {
+	if kind := logdata.Kind(s.Logs); kind != "" {
+		s.rows(logKey(kind, s.low), logKey(kind, s.high), s.NewestFirst)(yield)
+		return
+	}
 	heights, err := s.heights()
 	switch {
 	case err != nil:

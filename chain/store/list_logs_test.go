@@ -1,46 +1,72 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
-func TestListLeavesOutLogBatchesInBoundedPages(t *testing.T) {
-	c := newToy(t, "toy")
-	u := unchecked{store: open(t, vfs.NewMem(), c.rules), state: c.genesis.state}
-	root := contentHash(1)
-	first, later := record.Batch{Lines: 3, Root: root}.String(), record.Batch{After: 3, Lines: 1, Previous: root, Root: root}.String()
-	start, end := loglink.Start{First: root, Number: 1, Reason: loglink.First}.String(), loglink.End{Last: root}.String()
-	name, err := record.Record{Subject: "app", Text: first}.Encode()
-	if err != nil {
-		t.Fatal(err)
+var (
+	toyBatch = record.Batch{Lines: 1, Root: contentHash(0)}.String()
+	toyStart = fmt.Sprintf(`{"first":"%s","number":1,"reason":"first","type":"lp2p.log-start"}`, contentHash(1))
+)
+
+// logKindOf is the model of the filter for logs, for the records that someRecord makes.
+func logKindOf(r Record) string {
+	switch {
+	case r.Transaction.Data == toyBatch:
+		return "batches"
+	case r.Transaction.Data == toyStart, r.Text == toyBatch && !r.Withdrawn:
+		return "links"
 	}
-	want := []string{name, record.Batch{Files: 2, Root: root}.String(), "about lp2p.log-end", fileRecord("a"), " " + first}
-	u.add(t, c.address(0), start, first, want[0], want[1], later)
-	u.add(t, c.address(0), slices.Concat(slices.Repeat([]string{later}, maxListWork/seekWork+10), want[2:4])...)
-	u.add(t, c.address(0), later, end)
-	u.add(t, c.address(0), want[4], later)
-	for _, newest := range []bool{false, true} {
-		for _, limit := range []int{1, 2, 100} {
-			var got []string
-			for _, r := range allPages(t, u.store, RecordQuery{All: true, NoLogBatches: true, NewestFirst: newest, Limit: limit}) {
-				got = append(got, r.Transaction.Data)
-			}
-			if newest {
-				slices.Reverse(got)
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("newest first %v, limit %d: want %q, got %q", newest, limit, want, got)
+	return ""
+}
+
+// sameMentions compares the mentions of each sender with the model.
+func sameMentions(t *testing.T, s *Store, c *toy, all []Record) {
+	t.Helper()
+	for n := range c.seeds {
+		hash, after := contentHash(c.rng.IntN(2)), c.rng.IntN(len(all))
+		var got, want []Location
+		for _, r := range all[after+1:] {
+			if r.Transaction.From == c.address(n) && slices.Contains(chain.DataHashes(r.Transaction.Data), hash) {
+				want = append(want, r.Location)
 			}
 		}
+		for r, err := range s.MentionsFrom(t.Context(), hash, c.address(n), &TxPos{all[after].Height, all[after].Index}) {
+			succeed(t, err)
+			got = append(got, r.Location)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("mentions by key %d: want %v, got %v", n, want, got)
+		}
 	}
-	page, err := u.store.Records(RecordQuery{All: true, NoLogBatches: true, Limit: 100})
-	if err != nil || len(page.Records) != 2 || page.Next == nil || page.Next.Height != 2 {
-		t.Errorf("want a page that ends among the batches of block 2, got %d records, next %v, %v", len(page.Records), page.Next, err)
+}
+
+func TestOtherRecordsCostAnAuditNothing(t *testing.T) {
+	c := newToy(t, "toy")
+	u := unchecked{store: open(t, vfs.NewMem(), c.rules), state: c.genesis.state}
+	key, stranger := c.address(0), c.address(1)
+	own := u.add(t, key, toyBatch)
+	for range 5 {
+		u.add(t, stranger, slices.Repeat([]string{"see " + contentHash(0).String()}, 200)...)
+		u.add(t, key, slices.Repeat([]string{"invoice"}, 200)...)
+	}
+	search := func(q RecordQuery) *recordSearch {
+		return &recordSearch{view: view{u.store.db, c.rules}, RecordQuery: q, headers: map[uint64]chain.Header{}, writers: map[chain.Address]chain.Writer{}}
+	}
+	list, page := listSearch{recordSearch: search(RecordQuery{All: true, Logs: "batches", From: key, Limit: 5})}, RecordPage{Height: u.state.Tip.Height}
+	if succeed(t, list.fill(&page)); len(page.Records) != 1 || page.Next != nil || list.work > 2*stepWork {
+		t.Errorf("got %d batches after work %d, next %v", len(page.Records), list.work, page.Next)
+	}
+	mentions, found := search(RecordQuery{Hash: contentHash(0), From: key}), 0
+	succeed(t, mentions.mentions(t.Context(), func(Record) bool { found++; return true }))
+	if found != 1 || mentions.read > len(own.Raw()) {
+		t.Errorf("got %d mentions after reading %d bytes", found, mentions.read)
 	}
 }

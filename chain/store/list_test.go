@@ -20,7 +20,7 @@ import (
 func sameList(t *testing.T, s *Store, c *toy, all []Record) {
 	t.Helper()
 	someTime := func() uint64 { return all[c.rng.IntN(len(all))].Timestamp + c.rng.Uint64N(3) - 1 }
-	for filters := range 16 {
+	for filters := range 32 {
 		q := RecordQuery{All: true, Limit: 1 + c.rng.IntN(6), NewestFirst: c.rng.IntN(2) == 0}
 		if filters&1 != 0 {
 			q.From = c.address(c.rng.IntN(len(c.seeds)))
@@ -36,7 +36,13 @@ func sameList(t *testing.T, s *Store, c *toy, all []Record) {
 		if filters&8 != 0 {
 			q.Until = someTime()
 		}
+		if filters&16 != 0 {
+			q.Logs = []string{"batches", "links"}[c.rng.IntN(2)]
+		}
 		want := slices.DeleteFunc(slices.Clone(all), func(r Record) bool {
+			if q.Logs != "" && q.Logs != logKindOf(r) {
+				return true
+			}
 			prefix := strings.ToLower(q.Prefix)
 			return r.Organisation != cmp.Or(q.Organisation, r.Organisation) || r.Transaction.From != cmp.Or(q.From, r.Transaction.From) || r.Timestamp < q.Since || q.Until > 0 && r.Timestamp >= q.Until ||
 				!strings.HasPrefix(r.Subject, prefix) && (r.File == nil || !strings.HasPrefix(r.File.Name, prefix))
@@ -84,8 +90,10 @@ func sameRow(a, b row) bool { return bytes.Equal(a.key, b.key) && bytes.Equal(a.
 // indexAgain makes the whole list again, with a batch for each block.
 func indexAgain(t *testing.T, s *Store) {
 	t.Helper()
-	u := listUpdate{newWriter(view{s.db, s.rules}, s.db.NewBatch()), s.db, 1}
-	succeed(t, u.flush(0, 0), u.run())
+	for _, part := range listedKeys {
+		u := listUpdate{newWriter(view{s.db, s.rules}, s.db.NewBatch()), part, s.db, 1}
+		succeed(t, u.flush(0, 0), u.run())
+	}
 }
 
 func fileRecord(name string) string {
@@ -185,7 +193,7 @@ func TestDamagedBlockKeepsNoStoreWithoutAListClosed(t *testing.T) {
 	c.data = 20_000
 	blocks := c.chain(t, c.genesis, 8, 1)
 	tip := blocks[len(blocks)-1]
-	asEarlierRelease(t, mem, c, true, func(s *Store) { commit(t, s, change(c.genesis, tip, blocks...)) })
+	asEarlierRelease(t, mem, c, true, false, func(s *Store) { commit(t, s, change(c.genesis, tip, blocks...)) })
 	table := slices.MaxFunc(filesOf(t, mem, ".sst"), func(a, b string) int { return cmp.Compare(sizeOf(t, mem, a), sizeOf(t, mem, b)) })
 	flip(t, mem, table, sizeOf(t, mem, table)/2)
 	s, q := open(t, mem, c.rules), RecordQuery{All: true, Limit: 20}

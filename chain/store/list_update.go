@@ -14,44 +14,62 @@ import (
 // leave this row and the list as they are.
 var listedKey = []byte{metaRow, 'l'}
 
+// listedKeys has the key of each part of the list.
+var listedKeys = [][]byte{listedKey, logsListedKey}
+
 // errNotListed also comes from a store of an earlier release that is open for reading only, but no node serves one.
 var errNotListed = fmt.Errorf("%w: the list of records is incomplete until the store is repaired", ErrDamaged)
 
-// isListed reports whether the list is complete up to the tip, which has this hash.
-func (v view) isListed(tip chain.Hash) (bool, error) {
-	value, err := v.get(listedKey)
+// isListed reports whether the part of the list with a key is complete up to the tip, which has this hash.
+func (v view) isListed(part []byte, tip chain.Hash) (bool, error) {
+	value, err := v.get(part)
 	if errors.Is(err, ErrNotFound) {
 		return false, nil
 	}
 	return bytes.Equal(value, tip[:]), err
 }
 
-func isOfList(key []byte) bool {
-	return key[0] == listRow || key[0] == organisationRow || key[0] == termRow || key[0] == timeRow || bytes.Equal(key, listedKey)
+// partOfList returns the one of listedKeys that vouches for a row, or nil if the row is not of the list.
+func partOfList(key []byte) []byte {
+	switch {
+	case key[0] == listRow, key[0] == organisationRow, key[0] == termRow, key[0] == timeRow, bytes.Equal(key, listedKey):
+		return listedKey
+	case key[0] == logRow, bytes.Equal(key, logsListedKey):
+		return logsListedKey
+	}
+	return nil
 }
 
-// listUpdate is one call of updateList.
+// listUpdate brings one part of the list to the tip.
 type listUpdate struct {
 	*writer
+	part       []byte // one of listedKeys
 	db         *database
 	batchBytes int
 }
 
-// updateList brings the list to the tip. Each of its batches also writes listedKey, so the next
+// updateList brings the list to the tip. Each of its batches also writes one of listedKeys, so the next
 // call continues an interrupted one. The store is of use without the list, so this neither writes to
 // a read-only database nor fails on a damaged file, after which Repair makes the list.
 func updateList(db *database, v view) error {
 	if db.readOnly {
 		return nil
 	}
-	u := listUpdate{newWriter(v, db.NewBatch()), db, indexBatchBytes}
-	err := u.run()
-	if errors.Is(err, ErrDamaged) {
-		db.log.Warn("cannot index the list of records", "error", err)
-		return nil
+	for _, part := range listedKeys {
+		u := listUpdate{newWriter(v, db.NewBatch()), part, db, indexBatchBytes}
+		err := u.run()
+		if errors.Is(err, ErrDamaged) {
+			db.log.Warn("cannot index the list of records", "error", err)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
+
+func (u *listUpdate) isOfLogs() bool { return bytes.Equal(u.part, logsListedKey) }
 
 func (u *listUpdate) run() error {
 	v := u.disk
@@ -59,7 +77,7 @@ func (u *listUpdate) run() error {
 	if err != nil {
 		return err
 	}
-	listed, err := v.listed()
+	listed, err := v.listed(u.part)
 	if err != nil {
 		return err
 	}
@@ -68,7 +86,7 @@ func (u *listUpdate) run() error {
 		return err
 	}
 	if blocks := tip.Header.Height - fork; blocks > 1000 {
-		u.db.log.Info("indexing the list of records", "blocks", blocks)
+		u.db.log.Info("indexing the list of records", "blocks", blocks, "only_logs", u.isOfLogs())
 	}
 	if err := u.removeAbove(fork); err != nil {
 		return err
@@ -83,8 +101,8 @@ func (u *listUpdate) run() error {
 }
 
 // listed returns the zero value if the store lacks the row, or the block that it names.
-func (v view) listed() (chain.Cursor, error) {
-	hash, err := v.hash(listedKey)
+func (v view) listed(part []byte) (chain.Cursor, error) {
+	hash, err := v.hash(part)
 	var info BlockInfo
 	if err == nil {
 		info, err = v.info(hash)
@@ -104,7 +122,7 @@ func (u *listUpdate) flush(height uint64, least int) error {
 	if err != nil {
 		return err
 	}
-	u.set(listedKey, hash[:])
+	u.set(u.part, hash[:])
 	err = u.db.commit(u.batch, true)
 	u.batch = u.db.NewBatch()
 	return err
@@ -112,6 +130,9 @@ func (u *listUpdate) flush(height uint64, least int) error {
 
 // removeAbove removes the list above a height. It does not need the blocks, which may be gone.
 func (u *listUpdate) removeAbove(height uint64) error {
+	if u.isOfLogs() {
+		return u.removeLogsAbove(height)
+	}
 	for list, err := range u.disk.rows(numberKey(listRow, height+1), after(listRow), false) {
 		if err != nil {
 			return err
@@ -156,6 +177,7 @@ func (u *listUpdate) add(height uint64) error {
 		return err
 	}
 	var entries []byte
+	var logs logEntries
 	organisations := map[chain.Address]string{}
 	for i, t := range b.Transactions {
 		if _, known := organisations[t.From]; !known {
@@ -166,9 +188,13 @@ func (u *listUpdate) add(height uint64) error {
 			organisations[t.From] = sender.Organisation
 		}
 		r, _ := record.ParseWithSubject(t.Data)
-		entries = appendListEntry(entries, t, r, organisations[t.From], i)
+		if u.isOfLogs() {
+			logs.add(t, r, organisations[t.From], i)
+		} else {
+			entries = appendListEntry(entries, t, r, organisations[t.From], i)
+		}
 	}
-	rows, err := appendListRows(nil, newListRow(b, entries))
+	rows, err := appendListRows(logs.appendRows(nil, b), newListRow(b, entries))
 	for _, r := range rows {
 		u.set(r.key, r.value)
 	}

@@ -26,11 +26,12 @@ type RecordQuery struct {
 	Subject string
 	Hash    chain.Hash // of a file, or of a text without a subject
 
-	// All selects the transactions that have data and are no orders. Only it uses the next four fields.
+	// All selects the transactions that have data and are no orders. Only it uses the next five fields.
 	All          bool
 	Prefix       string // of the file name or the subject; case and accents do not count
 	Since, Until uint64 // Unix ms of the block, from Since to before Until; 0 is no bound
 	NoLogBatches bool   // leaves out what logdata.Match matches
+	Logs         string // "batches" selects only the batches of logs, and "links" only their starts, ends and names
 
 	From         chain.Address // "" is anybody
 	Organisation string        // of the sender; "" is any
@@ -238,8 +239,8 @@ func (r *Record) records(h chain.Hash) bool {
 	return r.Subject == "" && sha256.Sum256([]byte(r.Text)) == h
 }
 
-// transactionAt decodes one transaction of the best chain.
-func (s *recordSearch) transactionAt(at TxPos) (_ *chain.Transaction, err error) {
+// rawTransactionAt returns one transaction of the best chain, which is valid until the next call.
+func (s *recordSearch) rawTransactionAt(at TxPos) (_ []byte, err error) {
 	if s.txs == nil || s.inBlock.Height != at.Height {
 		if s.inBlock, err = s.header(at.Height); err != nil {
 			return nil, err
@@ -257,7 +258,16 @@ func (s *recordSearch) transactionAt(at TxPos) (_ *chain.Transaction, err error)
 	if at.Index >= uint64(len(s.txs)) {
 		return nil, damaged(hashKey(bodyRow, s.inBlock.Hash), "has no transaction %d", at.Index)
 	}
-	tx, err := s.rules.DecodeUnverified(bytes.Clone(s.txs[at.Index])) // the block need not stay in memory
+	return s.txs[at.Index], nil
+}
+
+// transactionAt decodes one transaction of the best chain.
+func (s *recordSearch) transactionAt(at TxPos) (*chain.Transaction, error) {
+	raw, err := s.rawTransactionAt(at)
+	if err != nil {
+		return nil, err
+	}
+	tx, err := s.rules.DecodeUnverified(bytes.Clone(raw)) // the block need not stay in memory
 	if err != nil {
 		return nil, damaged(hashKey(bodyRow, s.inBlock.Hash), "%v", err)
 	}

@@ -36,6 +36,8 @@ func (c *toy) someRecord(parent *block) string {
 		{Subject: subject, File: file},
 		{Subject: subject, Text: mention},
 		{Subject: subject, Text: mention, Withdrawn: true},
+		{Text: []string{toyBatch, toyStart}[n]},
+		{Subject: subject, Text: toyBatch, Withdrawn: c.rng.IntN(4) == 0},
 	}
 	data, _ := forms[c.rng.IntN(len(forms))].Encode() // each is valid
 	return data
@@ -80,9 +82,10 @@ func allPages(t *testing.T, s *Store, q RecordQuery) (all []Record) {
 func sameRecords(t *testing.T, s *Store, c *toy, tip *block) {
 	t.Helper()
 	all := modelRecords(tip)
-	if _, err := s.Records(RecordQuery{All: true, Limit: 1}); !s.ReadOnly() || !errors.Is(err, errNotListed) {
+	if _, err := s.Records(RecordQuery{All: true, Logs: "links", Limit: 1}); !s.ReadOnly() || !errors.Is(err, errNotListed) {
 		sameList(t, s, c, all)
 	}
+	sameMentions(t, s, c, all)
 	compare := func(q RecordQuery, selects func(Record) bool) {
 		q.Limit, q.NewestFirst = 1+c.rng.IntN(4), c.rng.IntN(2) == 0
 		want := slices.DeleteFunc(slices.Clone(all), func(r Record) bool { return !selects(r) || q.From != "" && q.From != r.Transaction.From })
@@ -142,8 +145,9 @@ func TestRecordsFollowReorgs(t *testing.T) {
 	}
 }
 
-// asEarlierRelease makes changes that leave the list as it was, and perhaps the index of subjects and its file.
-func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects bool, changes func(*Store)) {
+// asEarlierRelease makes changes that leave the log rows as they were, and perhaps the rest of the list and
+// the index of subjects with its file.
+func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects, hasList bool, changes func(*Store)) {
 	t.Helper()
 	s, lock, err := openOn(fs, c.rules)
 	if err != nil {
@@ -152,7 +156,8 @@ func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects bool, changes
 	indexed, err := s.db.readIndexed()
 	unknownRows := func() []row {
 		return slices.DeleteFunc(rows(t, s), func(r row) bool {
-			return !isOfList(r.key) && (hasSubjects || r.key[0] != subjectRow && r.key[0] != issuerRow)
+			part := partOfList(r.key)
+			return (part == nil || hasList && slices.Equal(part, listedKey)) && (hasSubjects || r.key[0] != subjectRow && r.key[0] != issuerRow)
 		})
 	}
 	before := unknownRows()
@@ -178,11 +183,12 @@ func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects bool, changes
 
 func TestRecordsAreIndexedAfterAnEarlierReleaseHasRun(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	t.Run("43feaf4", func(t *testing.T) { indexAfterEarlierRelease(t, false) })
-	t.Run("868503c", func(t *testing.T) { indexAfterEarlierRelease(t, true) })
+	t.Run("43feaf4", func(t *testing.T) { indexAfterEarlierRelease(t, false, false) })
+	t.Run("868503c", func(t *testing.T) { indexAfterEarlierRelease(t, true, false) })
+	t.Run("c6288a6", func(t *testing.T) { indexAfterEarlierRelease(t, true, true) })
 }
 
-func indexAfterEarlierRelease(t *testing.T, hasSubjects bool) {
+func indexAfterEarlierRelease(t *testing.T, hasSubjects, hasList bool) {
 	c, fs := recordingToy(t, 1), vfs.NewMem()
 	blocks := c.chain(t, c.genesis, 14, 3)
 	tip := blocks[len(blocks)-1]
@@ -195,7 +201,7 @@ func indexAfterEarlierRelease(t *testing.T, hasSubjects bool) {
 			}
 		},
 	} {
-		asEarlierRelease(t, fs, c, hasSubjects, changes)
+		asEarlierRelease(t, fs, c, hasSubjects, hasList, changes)
 		for _, readOnly := range []bool{true, false} {
 			lock, err := LockDir(dataDir, fs)
 			if err != nil {

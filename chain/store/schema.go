@@ -41,6 +41,7 @@ const (
 	organisationRow = 'o'
 	termRow         = 'x'
 	timeRow         = 'y'
+	logRow          = 'g'
 )
 
 const (
@@ -144,6 +145,7 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 		return err
 	}
 	list := make([]byte, 0, 48*len(b.Transactions)) // enough for short names
+	var logs logEntries
 	for i, t := range b.Transactions {
 		at := TxPos{b.Height, uint64(i)}
 		id := t.ID()
@@ -162,7 +164,9 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 		r, _ := record.ParseWithSubject(t.Data)
 		organisation := organisations[t.From]
 		rows, list = appendSubjectRows(rows, t, r, organisation, at), appendListEntry(list, t, r, organisation, i)
+		logs.add(t, r, organisation, i)
 	}
+	rows = logs.appendRows(rows, b)
 	if rows, err = appendListRows(rows, newListRow(b, list)); err != nil {
 		return nil, err
 	}
@@ -211,7 +215,7 @@ var kindNames = map[byte]string{
 	accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 	dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
 	subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
-	listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time",
+	listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time", logRow: "log",
 }
 
 func kindName(kind byte) string {

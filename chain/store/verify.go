@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -68,7 +69,7 @@ type replay struct {
 	states   map[chain.Hash]chain.State // after each block at the last height
 	tip      chain.Cursor
 	counted  rowCounts // rows that are as they should be
-	skipList bool      // an earlier release has left the list behind, and the next start for writing completes it
+	skipped  [][]byte  // the parts of the list that an earlier release has left behind; the next start for writing completes them
 
 	save     func(accounts *pebble.Batch) error // makes changes visible in accounts, and frees the batch
 	progress func(heights uint64)
@@ -100,11 +101,15 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 		progress = func(uint64, uint64) {}
 	}
 	r := replay{view: v, accounts: view{scratch, v.rules}, scratch: scratch, counted: rowCounts{}, rowBudget: math.MaxInt}
-	listed, err := v.isListed(tip.Header.Hash)
-	if err != nil {
-		return err
+	for _, part := range listedKeys {
+		listed, err := v.isListed(part, tip.Header.Hash)
+		if err != nil {
+			return err
+		}
+		if !listed && db.readOnly {
+			r.skipped = append(r.skipped, part)
+		}
 	}
-	r.skipList = !listed && db.readOnly
 	total := tip.Header.Height + 2 // the last part is to look for rows that should not exist
 	r.progress = func(heights uint64) { progress(min(heights, total-1), total) }
 	r.save = func(accounts *pebble.Batch) error { return scratch.commit(accounts, false) }
@@ -277,8 +282,13 @@ func (r *replay) compare(batch *pebble.Batch) error {
 	}
 }
 
+// skips reports whether a row belongs to a part of the list that is not checked.
+func (r *replay) skips(key []byte) bool {
+	return slices.ContainsFunc(r.skipped, func(part []byte) bool { return bytes.Equal(part, partOfList(key)) })
+}
+
 func (r *replay) same(want row) error {
-	if r.skipList && isOfList(want.key) {
+	if r.skips(want.key) {
 		return nil
 	}
 	got, err := r.get(want.key)
@@ -301,6 +311,7 @@ func (r *replay) finish(ctx context.Context) error {
 	}
 	for _, want := range []row{
 		{formatKey, encodeFormat(adoptedPart(format) + CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]}, {listedKey, r.tip.Hash[:]},
+		{logsListedKey, r.tip.Hash[:]},
 	} {
 		if err := r.same(want); err != nil {
 			return err

@@ -54,7 +54,7 @@ func (r *replay) countRows(ctx context.Context) error {
 		if len(got.key) == 0 {
 			return fmt.Errorf("%w: a row has no key", errDamaged)
 		}
-		if r.skipList && isOfList(got.key) {
+		if r.skips(got.key) {
 			continue
 		}
 		b := bucketOf(got.key)

@@ -33,7 +33,7 @@ const (
 	// settledDepth is how far below the tip the steps end on a chain without validators.
 	settledDepth = 100
 	// positionVersion must grow when the replay begins to count other rows, so that older positions are dropped.
-	positionVersion = 2
+	positionVersion = 3
 )
 
 // position is how far the verification of a copy has come.

@@ -12,7 +12,7 @@ import { portableSha256 } from "./sha256.js";
  */
 
 const PAGE = 100;
-const MOST_PAGES = 100; // of the mentions of one hash, to which strangers can add
+const MOST_PAGES = 100; // of a key's mentions of one hash
 const OVERTAKING = 1000; // entries of a key's history by which a batch may come before the one that it follows
 
 /** A batch is on record twice. */
@@ -33,8 +33,8 @@ function place(at, data) {
 async function* mentions(from, hash) {
   for (let [pages, after] = [0, ""]; pages < MOST_PAGES; pages++) {
     /** @type {(Place & {data: string})[]} */
-    const page = await get(`/v1/records/${hash}?limit=${PAGE}${after}`);
-    yield* page.filter((m) => m.from === from);
+    const page = await get(`/v1/records/${hash}?limit=${PAGE}&from=${from}${after}`);
+    yield* page;
     if (page.length < PAGE) return;
     after = `&after=${page[PAGE - 1].height}:${page[PAGE - 1].index}`;
   }
