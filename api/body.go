@@ -27,8 +27,11 @@ func (routes *routes) receiveBody(limit int64) func(huma.Context, func(huma.Cont
 		case refused:
 			p.write(w)
 		case errors.As(err, &tooLarge):
-			newProblem(http.StatusRequestEntityTooLarge, "the request body is too large: this route takes at most %d bytes, "+
-				"and a block of this chain has at most %d (max_block_bytes)", limit, routes.node.Rules().Params.MaxBlockBytes).write(w)
+			origin := ""
+			if ctx.Operation().Path == "/v1/transactions" {
+				origin = ", which is the size of a block of this chain (max_block_bytes)"
+			}
+			newProblem(http.StatusRequestEntityTooLarge, "the request body is too large: this route takes at most %d bytes%s", limit, origin).write(w)
 		case err != nil:
 			newProblem(http.StatusRequestTimeout, "cannot read the request body: %v", err).write(w)
 		default:

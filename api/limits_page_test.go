@@ -59,6 +59,7 @@ func limitsTable(t *testing.T) string {
 	row("the note of a block", "refused", "%d bytes", chain.MaxNoteBytes)
 	row("the subject of a record", "refused", "256 bytes")
 	row("a receipt", "rule `size`", "%d bytes", chain.MaxReceiptBytes)
+	row("a genesis file", "refused", "%d MiB", chain.MaxParamsBytes>>20)
 	row("validators, and organisations", "refused", "%d and %d", chain.MaxValidators, chain.MaxOrganisations)
 	row("the mempool", "429, or cheaper transactions are evicted", "a quarter of the memory, from %d to %d MiB",
 		defaults.PoolBytes(1)>>20, defaults.PoolBytes(math.MaxInt64)>>20)
@@ -69,6 +70,7 @@ func limitsTable(t *testing.T) string {
 	row("the body for `/v1/transactions`", "413", "`max_block_bytes`")
 	row("the body for `/v1/receipts/verify`", "413", "%d bytes", chain.MaxReceiptBytes)
 	row("any other body", "413", "%d KiB", operation("POST /v1/any", "", "").MaxBodyBytes>>10)
+	row("the depth of a block's JSON", "rule `form`", "8 levels")
 	row("the transactions in a batch", "413", "%d", maxBatchLines)
 	row("the time to send the headers, and the body", "the connection is closed, or 408", "%.0f s and %.0f s", headerTimeout.Seconds(), readTimeout.Seconds())
 
@@ -77,6 +79,8 @@ func limitsTable(t *testing.T) string {
 		largestPage[headersInput](t), largestPage[poolInput](t), largestPage[writersInput](t), largestPage[blocksInput](t))
 	row("a page of blocks, of pending transactions or of an account's history", "the page ends early", "%d MiB, but at least one entry", maxPageBytes>>20)
 	row("a page of records", "the page ends early", "2 MiB of transactions, but at least one")
+	row("`--limit` of `records`, `history` and `find`", "refused; continue with `--after`, or export with `--csv`", "100,000")
+	row("the mentions of one hash by the key of a log or an archive, which a verifier reads", "the node counts as silent", "10,000")
 
 	heading("Concurrent requests to the node")
 	row("reads", "503", "%d, as many again for receipts, and as many for receipts with `expect=true`", maxRequests)
