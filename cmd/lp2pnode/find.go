@@ -87,9 +87,11 @@ organisations.` + aboutLookups,
 			return err
 		}
 		l.query.NewestFirst = !l.reverse
-		page, err := l.read(ctx)
+		list := newRecordList(c)
+		defer list.close()
+		page, err := l.eachPage(ctx, list.add)
 		if err == nil {
-			err = show(c, printRecords)(page, nil)
+			err = list.end(page, page)
 		}
 		if err != nil {
 			return err
@@ -208,24 +210,29 @@ func (l *lookup) find(ctx context.Context, file, receipt string) (err error) {
 	}
 	l.query.NewestFirst = l.reverse
 	answer := found{SHA256: l.query.SHA256}
-	if answer.RecordPage, err = l.read(ctx); err != nil {
+	list := newRecordList(l.cli)
+	defer list.close()
+	if answer.RecordPage, err = l.eachPage(ctx, list.add); err != nil {
 		return err
 	}
 	if !l.json {
-		printRecords(l.out, answer.RecordPage)
-		err = l.out.flush()
+		err = list.printTable(answer.RecordPage)
 	}
-	if err == nil && receipt != "" && len(answer.Records) > 0 {
-		if answer.Receipt, err = newWaiter(l.cli, l.node, answer.Records[0].ID).writeReceipt(ctx, receipt); err == nil && answer.Records[0].File != nil {
+	if err == nil && receipt != "" && list.first != nil {
+		if answer.Receipt, err = newWaiter(l.cli, l.node, list.first.ID).writeReceipt(ctx, receipt); err == nil && list.first.File != nil {
 			answer.Receipt.recorded = path
 		}
 	}
-	err = show(l.cli, func(out *printer, f found) {
-		if f.Receipt != nil {
-			out.printf("\n")
-			printReceiptFile(out, f.Receipt)
-		}
-	})(answer, err)
+	if err == nil && l.json {
+		err = list.end(answer.RecordPage, answer)
+	} else {
+		err = show(l.cli, func(out *printer, f found) {
+			if f.Receipt != nil {
+				out.printf("\n")
+				printReceiptFile(out, f.Receipt)
+			}
+		})(answer, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -269,21 +276,10 @@ func (l *lookup) hash(ctx context.Context, argument string) (path string, err er
 	}
 }
 
-// read joins the node's pages until they have the records of --limit.
-func (l *lookup) read(ctx context.Context) (*client.RecordPage, error) {
-	records := []client.RecordEntry{}
-	all, err := l.eachPage(ctx, func(page *client.RecordPage) error {
-		records = append(records, page.Records...)
-		return nil
-	})
-	all.Records = records
-	return all, err
-}
-
 // eachPage passes the node's pages to take, until they had the records of --limit. It returns what
 // holds for all of them, without the records.
 func (l *lookup) eachPage(ctx context.Context, take func(*client.RecordPage) error) (*client.RecordPage, error) {
-	all, q := &client.RecordPage{}, l.query
+	all, q := &client.RecordPage{Records: []client.RecordEntry{}}, l.query
 	q.Truncate = !l.json // tables and CSV files show only the start of a text
 	for {
 		q.Limit = min(l.most-l.taken, 100)
@@ -317,7 +313,7 @@ func (l *lookup) warn(page *client.RecordPage, also string) {
 // conclude says what the list lacks. Its error matches errNoRecord.
 func (l *lookup) conclude(page *client.RecordPage, what string) error {
 	l.warn(page, ", and without any --receipt")
-	if len(page.Records) > 0 {
+	if l.taken > 0 {
 		return nil
 	}
 	if from := cmp.Or(l.query.Organisation, string(l.query.From)); from != "" {
@@ -331,16 +327,6 @@ func (l *lookup) conclude(page *client.RecordPage, what string) error {
 		return fmt.Errorf("%w, but it may not have it yet", err)
 	}
 	return err
-}
-
-func printRecords(out *printer, page *client.RecordPage) {
-	if len(page.Records) == 0 {
-		return
-	}
-	out.row("TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD").fit("BLOCK", "TRANSACTION")
-	for _, r := range page.Records {
-		out.row(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r, page.Behind != ""), recordText(r))
-	}
 }
 
 // statusText shows whether a record holds, and whether that can still change.

@@ -92,7 +92,10 @@ type table struct {
 // minLastColumn is the width that the last column gets before others are left out.
 const minLastColumn = 24
 
-func (t *table) format() string {
+func (t *table) format() string { return strings.Join(t.lines(), "\n") + "\n" }
+
+// lines returns the text of each row, which has line feeds if it is wrapped.
+func (t *table) lines() []string {
 	tooLong := func(line string) bool { return t.width > 0 && utf8.RuneCountInString(line) > t.width }
 	lines, last := t.align()
 	for _, heading := range t.optional {
@@ -110,7 +113,7 @@ func (t *table) format() string {
 			lines[i] = wrap(line, last, t.width)
 		}
 	}
-	return strings.Join(lines, "\n") + "\n"
+	return lines
 }
 
 // align returns the rows with aligned columns, and where the last heading begins.

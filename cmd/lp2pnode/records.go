@@ -130,17 +130,18 @@ func (l *listing) run(ctx context.Context) (err error) {
 	var all *client.RecordPage
 	switch l.csv {
 	case "":
-		all, err = l.list(ctx, nil)
+		list := newRecordList(l.cli)
+		defer list.close()
+		if all, err = l.list(ctx, list.add); err == nil {
+			err = list.end(all, all)
+		}
 	case "-":
-		all, err = l.list(ctx, l.out)
+		all, err = l.list(ctx, csvTo(l.out))
 	default:
 		err = safefile.WriteFunc(l.csv, 0o666, func(file io.Writer) (err error) {
-			all, err = l.list(ctx, file)
+			all, err = l.list(ctx, csvTo(file))
 			return err
 		})
-	}
-	if err == nil && l.csv == "" {
-		err = show(l.cli, printRecords)(all, nil)
 	}
 	if err = cmp.Or(err, l.out.flush()); err != nil {
 		return err
@@ -152,33 +153,35 @@ func (l *listing) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// list reads the records, and writes their receipts if the user wants them. If csv is not nil, the
-// records go there, and not into the result.
-func (l *listing) list(ctx context.Context, csv io.Writer) (*client.RecordPage, error) {
+// csvTo returns a function that writes the pages of a list as CSV.
+func csvTo(out io.Writer) func(*client.RecordPage) error {
+	header := csvHeader
+	return func(page *client.RecordPage) error {
+		_, err := io.WriteString(out, header+csvLines(page))
+		header = ""
+		return err
+	}
+}
+
+// list passes the pages of the list to take, and writes their receipts if the user wants them.
+func (l *listing) list(ctx context.Context, take func(*client.RecordPage) error) (*client.RecordPage, error) {
 	line := l.progress("")
 	defer line.end()
-	records, header := []client.RecordEntry{}, csvHeader
 	all, err := l.eachPage(ctx, func(page *client.RecordPage) error {
 		if l.receipts != "" {
 			if err := l.writeReceipts(ctx, page.Records); err != nil {
 				return fmt.Errorf("--receipts: %w", err)
 			}
 		}
-		if page.Next != "" && l.csv != "-" {
+		sharesTerminal := l.csv == "-" || l.json && l.out.width > 0 // the list appears while it is read
+		if page.Next != "" && !sharesTerminal {
 			line.line(fmt.Sprintf("%s so far, at position %s", count(l.taken, "record"), page.Next))
 		}
-		if csv == nil {
-			records = append(records, page.Records...)
-			return nil
-		}
-		_, err := io.WriteString(csv, header+csvLines(page))
-		header = ""
-		return err
+		return take(page)
 	})
 	if err == nil && l.receipts != "" {
 		err = l.checkHeldReceipts(ctx, false)
 	}
-	all.Records = records
 	return all, err
 }
 
