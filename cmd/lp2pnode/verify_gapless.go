@@ -79,6 +79,9 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 		return asUsage(err)
 	}
 	found, err := audit.Gapless(waitWhileBehind(ctx), dir, period, o)
+	if err == nil && found.Code == record.CodeNoTrust {
+		found.Basis += " Pass the genesis file with --genesis, or name a node with --api."
+	}
 	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
 		return asUsage(err)
 	}

@@ -92,6 +92,7 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 	say("Ask for all receipt files of the series, also those before and after the period.", audit.CodeLateLinesUnchecked)
 	say("Look for an earlier series with lp2pnode history NAME.", audit.CodeBegunInPeriod)
 	say("Ask for the files of the later series too, and check them with its key.", audit.CodeOtherSeries)
+	say("Ask the organisation for the receipt files of the batches that you do not hold, or for an explanation.", audit.CodeUnaccounted)
 	isOutOfOrder := slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.Code == audit.CodeLogMisnamed && f.Other != "" })
 	if o.Numbering == "" && isOutOfOrder {
 		say("If you know that the program numbers its files in the other direction, pass --numbering.", audit.CodeLogMisnamed)

@@ -26,11 +26,13 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 	north.says("cat warnings", 0, `under the name "app-log" before`)
 	north.output("lp2pnode records --gapless --receipts export --from " + key + " && cp -r export cut")
 	north.output(`rm "$(jq -r '[.transaction.nonce, input_filename] | @tsv' cut/* | sort -n | tail -1 | cut -f2)"`)
+	north.output(`cp -r export headless && rm "$(jq -r '[.transaction.nonce, input_filename] | @tsv' headless/* | sort -n | head -1 | cut -f2)"`)
 	finds := func(flags, codes string) {
 		t.Helper()
 		north.says("{ lp2pnode verify --json --from "+key+" "+flags+` || true; } | jq -r '[.result, .findings[].code] | join(" ")'`, 0, "^"+codes+"\n?$")
 	}
 	finds("cut --gapless", "VALID withdrawn key_goes_on")
+	finds("headless --gapless", "VALID key_began_earlier")
 	finds("export --gapless --until 2998", "NOT PROVED YET period_open withdrawn")
 	finds("new/r.jsonl --series --file new --until 2998", "NOT PROVED YET period_open log_restarted")
 

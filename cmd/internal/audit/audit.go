@@ -2,7 +2,8 @@
 // transaction of one key, and Series that no log or line is missing from a series of rotated logs.
 //
 // Each receipt is judged by package job. The checks here only add findings about how the receipts fit
-// together, and decide derives the result from all of them.
+// together, and decide derives the result from all of them. With a node, package reconcile counts the
+// batches of a series, so that none can be withheld without a finding.
 package audit
 
 import (
@@ -23,6 +24,9 @@ func (p Period) precedes(t time.Time) bool { return !p.Until.IsZero() && t.After
 
 // follows reports whether the whole period lies after a time.
 func (p Period) follows(t time.Time) bool { return !p.Since.IsZero() && t.Before(p.Since) }
+
+// has reports whether a time is in the period.
+func (p Period) has(t time.Time) bool { return !p.precedes(t) && !p.follows(t) }
 
 // position is the place of a transaction in the chain.
 type position struct {

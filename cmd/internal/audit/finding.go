@@ -40,6 +40,10 @@ const (
 	CodeLogUnordered       record.Code = "log_unordered"        // the names of two files have no order, so a swap would not show
 	CodeOtherFile          record.Code = "other_file"           // a file has the content of no recorded log
 	CodeKeyGoesOn          record.Code = "key_goes_on"          // the node has later transactions of the key
+	CodeKeyBeganEarlier    record.Code = "key_began_earlier"    // the key has sent transactions before the export
+
+	// VALID with a reservation, or NOT PROVED YET if the series has to be current
+	CodeUnaccounted record.Code = "batches_unaccounted" // the node has batches that are neither held nor shown to be of another series
 )
 
 // Span is a range of nonces, logs or lines. It includes both ends.
@@ -63,6 +67,9 @@ type Finding struct {
 	From        chain.Address `json:"from,omitempty"`
 	Transaction chain.Hash    `json:"transaction,omitzero"`
 
+	Batches     int    `json:"batches,omitzero"`      // of that log, which are not held
+	StolenSince uint64 `json:"stolen_since,omitzero"` // the height from which the key of these batches is declared stolen
+
 	Nonces *Span `json:"nonces,omitempty"`
 	Logs   *Span `json:"logs,omitempty"`  // by their numbers in the series
 	Lines  *Span `json:"lines,omitempty"` // of File, or without it of Receipt
@@ -76,6 +83,9 @@ type Finding struct {
 
 	standsIn bool      // File is in the place of the log, but is not proved to have its lines
 	ended    time.Time // of a log that has lines without a receipt; zero while it runs
+
+	isUnsettled bool // the blocks of the batches may still be reverted
+	isUnplaced  bool // nothing joins the batches to the series, and nothing sets them apart
 }
 
 // StandsIn reports whether File is in the place of a log that would otherwise count as removed by retention.
@@ -127,8 +137,8 @@ var precedence = []record.Code{
 	"",
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
-	CodeLogMisnamed, CodeLogContinued, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent,
-	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
+	CodeLogMisnamed, CodeLogContinued, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent, CodeUnaccounted,
+	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeKeyBeganEarlier, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

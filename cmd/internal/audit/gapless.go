@@ -90,6 +90,7 @@ func Gapless(ctx context.Context, dir string, period Period, o job.VerifyOptions
 	e.checkNonces(inRange)
 	e.askAboutRecords(ctx, inRange)
 	e.checkEnds(inRange)
+	e.checkAnchor()
 	return e.verdict(inRange), ctx.Err()
 }
 
@@ -269,6 +270,15 @@ func (e *export) checkEnds(all []sent) {
 	}
 }
 
+// checkAnchor demands the genesis file. Witnesses confirm blocks, but only that file shows that the key
+// has signed for this chain, and that the chain has validators.
+func (e *export) checkAnchor() {
+	isSaid := slices.ContainsFunc(e.findings, func(f Finding) bool { return f.Code == record.CodeNoTrust })
+	if e.Genesis == nil && !isSaid {
+		e.add(record.NotProved, record.CodeNoTrust, Finding{})
+	}
+}
+
 func (e *export) verdict(all []sent) *ExportVerdict {
 	v := &ExportVerdict{Verdict: decide(e.findings), From: e.From, Transactions: len(all), Ignored: e.ignored}
 	if len(all) > 0 {
@@ -276,7 +286,7 @@ func (e *export) verdict(all []sent) *ExportVerdict {
 		v.Nonces, v.Since, v.Until = &Span{first.nonce, last.nonce}, first.time, last.time
 	}
 	for _, s := range all {
-		if !e.period.follows(s.time) && !e.period.precedes(s.time) {
+		if e.period.has(s.time) {
 			v.InPeriod++
 		}
 	}

@@ -70,6 +70,9 @@ func (e *export) askAboutRecords(ctx context.Context, all []sent) {
 		}
 		e.passOn(v, Finding{Receipt: s.file, Nonces: &Span{s.nonce, s.nonce}}, answered...)
 	}
+	if first := all[0]; first.nonce > 0 && e.period == (Period{}) { // with a period, checkEnds looks at this end
+		e.add(record.Valid, CodeKeyBeganEarlier, Finding{Nonces: &Span{0, first.nonce - 1}, Until: first.time})
+	}
 	if err := e.askForLater(ctx, all[len(all)-1]); err != nil {
 		e.add(record.Valid, record.CodeNodeSilent, Finding{err: err})
 	}

@@ -37,6 +37,10 @@ func (e *export) describe(f Finding) string {
 		return fmt.Sprintf("the period is not closed, because the last receipt is of %s and %s is missing or not sent yet", date(f.Since), f.Nonces.named("nonce"))
 	case CodeKeyGoesOn:
 		return fmt.Sprintf("the node also has the key's later %s", f.Nonces.named("nonce"))
+	case CodeKeyBeganEarlier:
+		return fmt.Sprintf("the node also has the key's earlier %s", f.Nonces.named("nonce"))
+	case record.CodeNoTrust:
+		return "the genesis file is missing, without which nothing shows that the key has signed the transactions, or that the chain has validators"
 	case CodeNoValidators:
 		return fmt.Sprintf("chain %s has no validators, so its receipts cannot prove that an export is complete", e.Genesis.Params.ChainID)
 	case CodeNotFinal:

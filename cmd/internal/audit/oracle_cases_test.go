@@ -5,9 +5,11 @@ package audit_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -18,38 +20,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
-// keepCopy backs up a series that has not been rotated yet.
-func (h *history) keepCopy(int) {
-	h.stop()
-	check(os.CopyFS(filepath.Join(h.base, "copy", "receipts"), os.DirFS(filepath.Dir(receiptIn(h.root)))))
-	write(filepath.Join(h.base, "copy", "text"), []byte(h.present().text))
-	h.resume()
-}
-
-// runCopy continues the series from that backup.
-func (h *history) runCopy(int) {
-	h.stop()
-	root := filepath.Join(h.base, "copy")
-	h.home = &home{disk: newLogs(filepath.Join(root, "logs")), root: root, key: h.key, touched: true, lost: true}
-	h.homes = append(h.homes, h.home)
-	h.append(h.present(), string(must(os.ReadFile(filepath.Join(root, "text")))))
-	h.resume()
-}
-
 // verdict answers a question, after edit has changed the files that the auditor gets.
 func (h *history) verdict(q question, edit func(receipt string)) *audit.SeriesVerdict {
 	of, e := h.handOver(q)
 	root := filepath.Join(h.base, "given")
 	e.save(root)
 	edit(receiptIn(root))
-	o := audit.SeriesOptions{Period: audit.Period{Since: h.moment(q.since), Until: h.moment(q.until)}}
-	o.Genesis = h.node.Rules()
-	o.From = of.from()
-	o.Path = filepath.Join(root, "logs")
-	if q.node {
-		o.Client = h.node.client()
-		o.Current = true
-	}
+	o, _ := h.options(q, of, e)
 	return must(audit.Series(context.Background(), receiptIn(root), o))
 }
 
@@ -90,6 +67,48 @@ func TestALateBatchThatAwaitsItsReceiptIsNotCut(t *testing.T) {
 			write(dated, text[:bytes.LastIndexByte(text, '\n')+1])
 		}
 		o.want(h.verdict(question{since: 2, node: true}, removeLastReceipt), record.CodeNoReceiptYet)
+	})
+}
+
+func TestANodeThatCatchesUpAtAnyRequestHidesNothing(t *testing.T) {
+	playCase(t, "rename:1 write new-key:2", func(o oracle, h *history) {
+		for requests := range 40 {
+			for _, manner := range []string{"as-usual", "not-current"} {
+				q := question{since: 1, node: true, manner: []step{{"lag", requests}, {manner, 0}}}
+				if _, f := h.judge(q); f != nil {
+					o.Errorf("%s after %d requests: %s: %s", manner, requests, f.kind, f.detail)
+				}
+			}
+		}
+	})
+}
+
+func TestStolenBatchesAreAWarningWithTheirNumberAndBlock(t *testing.T) {
+	playCase(t, "write write write steal:1", func(o oracle, h *history) {
+		q := question{tampering: parseSteps("early-copy:1"), since: 1, until: 4, node: true}
+		for manner, result := range map[string]record.Result{"as-usual": record.NotProved, "not-current": record.Valid} {
+			q.manner = parseSteps(manner)
+			v := h.verdict(q, unedited)
+			expect(o.T, v.Verdict, result, audit.CodeUnaccounted)
+			says(o.T, v.Summary, "2 batches that you do not hold", fmt.Sprint("stolen since block ", h.homes[0].copies[1].height+1))
+			says(o.T, v.Basis, "north recorded 3 batches of logs, of which you hold 1.")
+			want(o.T, strings.Contains(v.Basis, "nothing followed"), false)
+		}
+	})
+}
+
+func TestUnrelatedLogsAreTotalledAndSpoilNothing(t *testing.T) {
+	playCase(t, "neighbour neighbour:1 neighbour:2 neighbour:5 neighbour:7 neighbour:10 write", func(o oracle, h *history) {
+		for _, manner := range []string{"as-usual", "old-node"} {
+			for since := 1; since <= 7; since++ {
+				o.want(h.verdict(question{since: since, node: true, manner: parseSteps(manner)}, unedited), record.CodeValid)
+			}
+		}
+		v := h.verdict(question{since: 1, node: true}, unedited)
+		want(o.T, v.Batches.Held, 1)
+		want(o.T, v.Batches.Recorded, 15)
+		want(o.T, len(v.Batches.OtherSeries), 6)
+		says(o.T, v.Basis, "14 batches of other series", fmt.Sprintf("2 of %s without a name", h.from()), `3 of "log-`)
 	})
 }
 

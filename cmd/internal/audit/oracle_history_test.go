@@ -16,7 +16,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
@@ -39,10 +38,14 @@ var events = []choice[*history]{
 	{"new-key", 2, (*history).changeKey},
 	{"erase", 1, (*history).erase},
 	{"expire", 1, func(h *history, _ int) { h.expire() }},
-	{"neighbour", 1, (*history).recordNeighbour},
-	// These two are never drawn, because the oracle does not know which lines of another branch are demanded.
-	{"keep-copy", 0, (*history).keepCopy},
-	{"run-copy", 0, (*history).runCopy},
+	{"neighbour", 3, (*history).recordNeighbour},
+	{"rename", 3, (*history).rename},
+	{"steal", 2, (*history).steal},
+	{"clone", 3, (*history).clone},
+	{"switch", 4, (*history).switchToTwin},
+	{"keep-copy", 2, (*history).keepCopy},
+	{"run-copy", 4, (*history).runCopy},
+	{"end-unsettled", 1, func(h *history, _ int) { h.endsUnsettled = true }},
 }
 
 // home is a directory with the logs and the follower's files of one series.
@@ -50,9 +53,12 @@ type home struct {
 	*disk
 	root    string
 	key     ed25519.PrivateKey
+	name    string
+	cancel  func() // nil while no follower runs
 	backup  *evidence
-	touched bool // the operator has lost or erased something
-	lost    bool // and that may be a reason for a restart
+	copies  []earlyCopy // after each event
+	touched bool        // the operator has lost or erased something
+	lost    bool        // and that may be a reason for a restart
 }
 
 func (h *home) from() chain.Address { return chain.AddressOf(h.key[32:]) }
@@ -65,73 +71,72 @@ type history struct {
 	setup
 	node    *memoryNode
 	base    string
-	name    string
-	cancel  func() // nil while no follower runs
-	failure error  // of a follower
+	names   [2]string // that the follower may be given
+	failure error     // of a follower
+
+	twin, kept    *home // a clone whose follower runs too, and a backup; or nil
+	endsUnsettled bool
 
 	homes    []*home
 	moments  []time.Time          // before the first event, and after each one
 	written  map[string]time.Time // by the text of each line
 	unmarked map[string]bool      // the late lines that an earlier release has recorded
-	logs     map[chain.Hash]*trueLog
+	logs     []*trueLog
+	strands  map[chain.Hash]*strand // by the first batch of each log
+	mined    []mined
 	lines    []trueLine
 	restarts []loglink.Start // that were signed although nothing was lost
 }
 
-// trueLog is what a receipt file has once had.
-type trueLog struct {
-	*home
-	texts     []string
-	began     time.Time
-	restarted bool
-}
-
-// trueLine is a line that a block has recorded.
-type trueLine struct {
-	log  *trueLog
-	text string
-	at   time.Time
-	late bool // a later log had begun, or its start names an earlier batch
-}
-
 func play(n *memoryNode, dir string, s setup, steps []step) *history {
-	h := &history{node: n, setup: s, base: dir, written: map[string]time.Time{}, unmarked: map[string]bool{}, logs: map[chain.Hash]*trueLog{}}
-	if s.named {
-		h.name = n.newName()
-	}
+	h := &history{node: n, setup: s, base: dir, written: map[string]time.Time{}, unmarked: map[string]bool{}}
+	h.names = [2]string{n.newName(), n.newName()}
 	h.move(n.newWriter(), 0)
 	h.pause()
 	for _, step := range steps {
 		apply(events, h, step)
 		h.pause()
 	}
+	h.stopTwin()
 	h.finish()
+	if h.endsUnsettled {
+		h.writeUnsettled()
+	}
 	h.moments = append(h.moments, time.Now())
 	h.readChain()
 	return h
 }
 
-// pause gives the follower time for a line.
+// pass gives the follower time for a line.
+func (h *history) pass() { logtest.Pass(2100 * time.Millisecond) }
+
+func (h *history) keepEarlyCopy() {
+	h.copies = append(h.copies, earlyCopy{evidenceOf(h.home), h.node.Ledger().Tip().Tip.Height})
+}
+
+// pause ends an event.
 func (h *history) pause() {
-	logtest.Pass(2100 * time.Millisecond)
+	h.pass()
+	h.keepEarlyCopy()
 	h.moments = append(h.moments, time.Now())
 	logtest.Pass(10 * time.Millisecond)
 }
 
-func (h *history) record(ctx context.Context, o job.RecordOptions) error {
+func (h *history) record(ctx context.Context, at *home, o job.RecordOptions) error {
 	c := h.node.client()
 	o.Lines = true
-	_, err := job.Record(ctx, c, client.NewSender(c, h.key, client.SenderConfig{RetryFor: 5 * time.Second}), o)
+	_, err := job.Record(ctx, c, client.NewSender(c, at.key, client.SenderConfig{RetryFor: 5 * time.Second}), o)
 	return err
 }
 
 // follow starts a follower, and returns the function that ends it.
-func (h *history) follow(d *disk, receipt, name string) (cancel func()) {
+func (h *history) follow(at *home) (cancel func()) {
+	receipt := receiptIn(at.root)
 	check(os.MkdirAll(filepath.Dir(receipt), 0o700))
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
-	o := job.RecordOptions{Path: d.log, Receipt: receipt, Subject: name, Options: archive.Options{Follow: true}}
-	go func() { ended <- h.record(ctx, o) }()
+	o := job.RecordOptions{Path: at.log, Receipt: receipt, Subject: at.name, Options: archive.Options{Follow: true}}
+	go func() { ended <- h.record(ctx, at, o) }()
 	logtest.Pass(time.Millisecond)
 	return func() {
 		stop()
@@ -144,7 +149,7 @@ func (h *history) follow(d *disk, receipt, name string) (cancel func()) {
 func (h *history) resume() {
 	h.node.away.Store(false)
 	if h.cancel == nil {
-		h.cancel = h.follow(h.disk, receiptIn(h.root), h.name)
+		h.cancel = h.follow(h.home)
 	}
 }
 
@@ -193,13 +198,17 @@ func newLogs(dir string) *disk {
 
 // move begins a series in a new directory, as in a new container. With an odd n, the running log comes along.
 func (h *history) move(key ed25519.PrivateKey, n int) {
-	carried := ""
+	carried, name := "", ""
+	if h.named {
+		name = h.names[0]
+	}
 	if h.home != nil {
+		name = h.name
 		h.stop()
 		carried = strings.Repeat(h.present().text, n%2)
 	}
 	root := filepath.Join(h.base, fmt.Sprint("home", len(h.homes)))
-	h.home = &home{disk: newLogs(filepath.Join(root, "logs")), root: root, key: key}
+	h.home = &home{disk: newLogs(filepath.Join(root, "logs")), root: root, key: key, name: name}
 	h.homes = append(h.homes, h.home)
 	h.append(h.present(), carried)
 	h.write()
@@ -208,6 +217,7 @@ func (h *history) move(key ed25519.PrivateKey, n int) {
 
 func (h *history) changeKey(n int) {
 	h.finish()
+	h.stopTwin()
 	if n%4 < 2 {
 		h.node.order(chain.RevokeWriterOrder(h.from(), 0))
 	}
@@ -292,7 +302,7 @@ func (h *history) recordByHand(n int, asOldRelease bool) {
 		}
 	}
 	check(os.Rename(dated, path))
-	h.failure = errors.Join(h.failure, h.record(context.Background(), job.RecordOptions{Path: f.path, Receipt: path}))
+	h.failure = errors.Join(h.failure, h.record(context.Background(), h.home, job.RecordOptions{Path: f.path, Receipt: path}))
 	check(os.Rename(path, dated))
 }
 
@@ -335,77 +345,4 @@ func (h *history) expire() {
 		h.touched = true
 		h.lost = true
 	}
-}
-
-// recordNeighbour lets the key record a series of another program, which no audit may confuse with this one.
-func (h *history) recordNeighbour(n int) {
-	h.node.away.Store(false)
-	root := filepath.Join(h.base, h.node.newName())
-	d := newLogs(root)
-	d.append(d.present(), "next door\n")
-	cancel := h.follow(d, receiptIn(root), strings.Repeat(filepath.Base(root), n%2))
-	logtest.Pass(2 * time.Second)
-	d.move(d.present(), "app.log.1")
-	d.create("app.log")
-	d.append(d.present(), "next day\n")
-	logtest.Pass(5 * time.Second)
-	cancel()
-}
-
-// readReceipts remembers the lines of each log, before an event can remove them.
-func (h *history) readReceipts() {
-	for _, path := range logtest.ReceiptFiles(receiptIn(h.root)) {
-		text, _ := os.ReadFile(path)
-		first, _ := receiptfile.FirstBatch(bytes.NewReader(text))
-		if first.Lines == 0 {
-			continue
-		}
-		id := loglink.HashOf(first.String())
-		if h.logs[id] == nil {
-			h.logs[id] = &trueLog{home: h.home}
-		}
-		l, texts := h.logs[id], logtest.ReadRecorded(path).Lines
-		l.texts = append(l.texts, texts[min(len(l.texts), len(texts)):]...)
-	}
-}
-
-// readChain finds out from the blocks when each line was recorded.
-func (h *history) readChain() {
-	all := h.node.takeMined()
-	latest, ended := map[*home]*trueLog{}, map[*trueLog]bool{}
-	previous := map[chain.Hash]bool{} // the batches that a start names
-	for _, tx := range all {
-		if start, ok := loglink.ParseStart(tx.Data); ok && start.Previous != (chain.Hash{}) {
-			previous[start.Previous] = true
-		}
-	}
-	for _, tx := range all {
-		if start, ok := loglink.ParseStart(tx.Data); ok && h.logs[start.First] != nil {
-			l := h.logs[start.First]
-			l.began = tx.at
-			l.restarted = start.Reason == loglink.Lost
-			latest[l.home] = l
-			if l.restarted && !l.lost {
-				h.restarts = append(h.restarts, start)
-			}
-		}
-		b, err := record.ParseBatch(tx.Data)
-		l := h.logOf(all, tx.Data)
-		if err != nil || l == nil {
-			continue
-		}
-		ended[l] = ended[l] || previous[b.Previous] || latest[l.home] != l
-		for _, text := range l.texts[b.After : b.After+b.Lines] {
-			h.lines = append(h.lines, trueLine{l, text, tx.at, ended[l]})
-		}
-	}
-}
-
-// logOf returns the log of a batch, or nil for that of a neighbour.
-func (h *history) logOf(all []mined, batch string) *trueLog {
-	b, _ := record.ParseBatch(batch)
-	if at := slices.IndexFunc(all, func(tx mined) bool { return loglink.HashOf(tx.Data) == b.Previous }); at >= 0 {
-		return h.logOf(all, all[at].Data)
-	}
-	return h.logs[loglink.HashOf(batch)]
 }

@@ -26,10 +26,11 @@ import (
 // share one, each with its own keys and name.
 type memoryNode struct {
 	*node.Node
-	api    http.Handler
-	away   atomic.Bool
-	serial int    // of the last key or name
-	orders uint64 // that the administrator has sent
+	api         http.Handler
+	away        atomic.Bool
+	isUndecided atomic.Bool // new blocks do not become final
+	serial      int         // of the last key or name
+	orders      uint64      // that the administrator has sent
 
 	mu    sync.Mutex
 	mined []mined // since the present history began; guarded by mu
@@ -46,7 +47,7 @@ const (
 	administrator = writer
 )
 
-func newMemoryNode(t *testing.T) *memoryNode {
+func newMemoryNode(t testing.TB) *memoryNode {
 	cfg := nodetest.Config()
 	cfg.Params = chain.Params{
 		BlockIntervalMS: 1000, ChainID: "union", Consensus: "pow", InitialDifficulty: 1, MaxBlockBytes: 1 << 20, MaxDataBytes: 4096,
@@ -101,6 +102,9 @@ func (n *memoryNode) settle() {
 		for _, tx := range b.Transactions {
 			n.mined = append(n.mined, mined{tx, time.UnixMilli(int64(b.Timestamp))})
 		}
+	}
+	if n.isUndecided.Load() {
+		return
 	}
 	final := n.Ledger().Final()
 	c := &chain.Certificate{Block: b.Hash, Height: b.Height, Next: final.Validators.Hash(), Seq: final.Seq + 1}

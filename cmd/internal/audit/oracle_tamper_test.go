@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
@@ -34,6 +35,7 @@ var tamperings = []choice[*evidence]{
 	{"rename", 1, func(e *evidence, n int) { e.log(n).name = fmt.Sprint("notes-", string(rune('a'+n%26))) }},
 	{"hide", 3, (*evidence).hide},
 	{"restore-backup", 2, (*evidence).restoreBackup},
+	{"early-copy", 12, (*evidence).takeEarlyCopy},
 	{"edit", 1, func(e *evidence, n int) { e.log(n).edit(n, false) }},
 	{"erase", 1, func(e *evidence, n int) { e.log(n).edit(n, true) }},
 }
@@ -43,6 +45,38 @@ type evidence struct {
 	logs   []*heldLog // the oldest first; there is at least one
 	links  []string
 	backup *evidence // as it was before the follower lost a file, or nil
+	copies []earlyCopy
+}
+
+// earlyCopy is a genuine copy of all files, made when the chain had a height.
+type earlyCopy struct {
+	evidence
+	height uint64
+}
+
+func (e *evidence) takeEarlyCopy(n int) {
+	if len(e.copies) > 0 {
+		*e = *e.copies[n%len(e.copies)].clone()
+	}
+}
+
+// text returns the receipts of all files.
+func (e *evidence) text() []byte {
+	all := []byte(strings.Join(e.links, ""))
+	for _, l := range e.logs {
+		all = append(all, l.receipts...)
+	}
+	return all
+}
+
+// height returns that of the latest receipt.
+func (e *evidence) height() (height uint64) {
+	for line := range bytes.Lines(e.text()) {
+		if r, err := record.ParseReceipt(line); err == nil {
+			height = max(height, r.Tip.Height)
+		}
+	}
+	return height
 }
 
 // heldLog is a log and its receipt file, either of which may be absent.
@@ -63,7 +97,7 @@ func readLines(path string) []string {
 }
 
 func evidenceOf(h *home) evidence {
-	e := evidence{backup: h.backup}
+	e := evidence{backup: h.backup, copies: h.copies}
 	files := slices.DeleteFunc(slices.Clone(h.files), func(f *logFile) bool { return f.path == "" })
 	for _, path := range logtest.ReceiptFiles(receiptIn(h.root)) {
 		l := &heldLog{dated: filepath.Base(path)}
@@ -87,7 +121,7 @@ func evidenceOf(h *home) evidence {
 }
 
 func (e evidence) clone() *evidence {
-	c := &evidence{links: slices.Clone(e.links), backup: e.backup}
+	c := &evidence{links: slices.Clone(e.links), backup: e.backup, copies: e.copies}
 	for _, l := range e.logs {
 		c.logs = append(c.logs, new(*l))
 	}

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,7 @@ type question struct {
 	tampering    []step
 	since, until int // 0 is no bound, and otherwise it is the number of a moment, from 1
 	node         bool
+	manner       []step
 }
 
 // fault is a broken promise. Its kind stays the same while its case shrinks.
@@ -104,12 +106,9 @@ func (h *history) moment(number int) time.Time {
 	return h.moments[min(number, len(h.moments))-1]
 }
 
-// withheld returns the recorded lines that an auditor has demanded, and cannot read.
-func (h *history) withheld(of *home, p audit.Period, held map[string]bool) []trueLine {
-	return slices.DeleteFunc(slices.Clone(h.lines), func(l trueLine) bool {
-		inPeriod := !l.at.Before(p.Since) && (p.Until.IsZero() || !l.at.After(p.Until))
-		return held[l.text] || !inPeriod || l.log.home != of && !h.named
-	})
+// withheld returns the recorded lines of a period that an auditor cannot read, whichever series they belong to.
+func (h *history) withheld(p audit.Period, held map[string]bool) []trueLine {
+	return slices.DeleteFunc(slices.Clone(h.lines), func(l trueLine) bool { return held[l.text] || !isWithin(p, l.at) })
 }
 
 // handOver returns the series of a question, and the files that the auditor gets.
@@ -133,8 +132,9 @@ func (h *history) ask(random *rand.Rand, tamper bool) question {
 		q.tampering[1].n = q.tampering[0].n
 	}
 	q.until = q.since + 1 + random.IntN(len(h.moments)-q.since)
-	of, e := h.handOver(q)
-	if withheld := h.withheld(of, always, e.readable()); len(withheld) > 0 && random.IntN(2) == 0 {
+	q.manner = draw(random, manners, 2)
+	_, e := h.handOver(q)
+	if withheld := h.withheld(always, e.readable()); len(withheld) > 0 && random.IntN(2) == 0 {
 		q.since, _ = slices.BinarySearchFunc(h.moments, withheld[random.IntN(len(withheld))].at, time.Time.Compare)
 		q.until = q.since + 1
 	}
@@ -147,48 +147,97 @@ func (h *history) ask(random *rand.Rand, tamper bool) question {
 	return q
 }
 
-// judge runs an audit, unless no verdict could be wrong.
-func (h *history) judge(q question) *fault {
-	of, e := h.handOver(q)
+// options returns how an auditor asks a question, and the node as that auditor sees it.
+func (h *history) options(q question, of *home, e *evidence) (audit.SeriesOptions, *view) {
+	node := &view{memoryNode: h.node, height: e.height(), given: e.text()}
+	for _, s := range q.manner {
+		apply(manners, node, s)
+	}
 	o := audit.SeriesOptions{Period: audit.Period{Since: h.moment(q.since), Until: h.moment(q.until)}}
+	o.Genesis = h.node.Rules()
+	o.From = of.from()
+	o.Path = filepath.Join(h.base, "given", "logs")
+	if !node.omitsSubject {
+		o.Subject = of.name
+	}
+	if q.node {
+		o.Client = node.client()
+		o.Current = !node.omitsCurrent
+	}
+	return o, node
+}
+
+// judge runs an audit, unless no verdict could be wrong. It returns the verdict if there is one.
+func (h *history) judge(q question) (*audit.SeriesVerdict, *fault) {
+	of, e := h.handOver(q)
+	o, node := h.options(q, of, e)
 	held := e.readable()
-	withheld := h.withheld(of, o.Period, held)
-	isUntouched := len(q.tampering) == 0 && !of.touched
+	withheld := h.withheld(o.Period, held)
+	isUntouched := len(q.tampering) == 0 && !of.touched && !(q.node && node.lagsFor > 0)
 	if len(withheld) == 0 && !isUntouched {
-		return nil
+		return nil, nil
 	}
 	root := filepath.Join(h.base, "given")
 	e.save(root)
-	o.Genesis = h.node.Rules()
-	o.From = of.from()
-	o.Subject = h.name
-	o.Path = filepath.Join(root, "logs")
 	mode := "offline"
 	if q.node {
 		mode = "with a node"
-		o.Client = h.node.client()
-		o.Current = true
 	}
 	v, err := audit.Series(context.Background(), receiptIn(root), o)
 	switch {
 	case err != nil && isUntouched:
-		return &fault{"untouched, but there is no verdict " + mode, err.Error()}
+		return nil, &fault{"untouched, but there is no verdict " + mode, err.Error()}
 	case err != nil: // there is no verdict
-		return nil
+		return nil, nil
 	case isUntouched && v.Result == record.NotValid:
-		return &fault{fmt.Sprintf("untouched, but %s %s", v.Code, mode), v.Summary}
+		return v, &fault{fmt.Sprintf("untouched, but %s %s", v.Code, mode), v.Summary}
 	case isUntouched && len(h.homes) == 1 && slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.From != "" }):
-		return &fault{"a neighbour is taken for a part of the series", v.Summary}
+		return v, &fault{"a neighbour is taken for a part of the series", v.Summary}
 	case v.Code != record.CodeValid:
-		return nil
+		return v, nil
+	case node.saidLag:
+		return v, &fault{"valid although the node has lagged", v.Summary}
 	}
+	joined := h.joinedTo(v, o.Subject)
 	for _, l := range withheld {
-		isExpired := o.Period.Since.IsZero() && v.Earlier != nil && (l.at.Before(v.Since) || l.log.home == of && l.log.began.Before(v.Since))
-		if !isExpired && (q.node || !h.isExcepted(l, of, o.Period, v, held)) {
-			return &fault{fmt.Sprintf("valid %s without %s", mode, l.describe(of, e)), fmt.Sprintf("%s of %s: %s", l.text, l.at.Format(time.TimeOnly), v.Summary)}
+		isExcused := h.hasExpired(l, of, o.Period, v, q.node) || !q.node && h.isExcepted(l, of, o.Period, v, held)
+		if !isExcused && h.isDemanded(l, of, joined, v) {
+			return v, &fault{fmt.Sprintf("valid %s without %s", mode, l.describe(of, e)), fmt.Sprintf("%s of %s: %s", l.text, l.at.Format(time.TimeOnly), v.Summary)}
 		}
 	}
+	if q.node {
+		return v, h.judgeTotals(o.Period, v.Batches)
+	}
+	return v, nil
+}
+
+// judgeTotals checks the totals of a plainly valid verdict.
+func (h *history) judgeTotals(p audit.Period, t *audit.Totals) *fault {
+	sum := t.Held + t.Expired
+	for _, other := range t.OtherSeries {
+		sum += other.Batches
+	}
+	if sum != t.Recorded || !p.Since.IsZero() && sum != h.batchesSince(p) {
+		return &fault{"the totals are wrong", fmt.Sprintf("%+v, but the blocks have %d", t, h.batchesSince(p))}
+	}
 	return nil
+}
+
+// isDemanded reports whether a line belongs to the audited series. What the same recorder has signed under
+// another name and without any link does not, provided that the totals show that name.
+func (h *history) isDemanded(l trueLine, of *home, joined map[*strand]bool, v *audit.SeriesVerdict) bool {
+	s := h.strands[l.log.first]
+	isShown := v.Batches != nil && slices.ContainsFunc(v.Batches.OtherSeries, func(other audit.OtherSeries) bool { return slices.Contains(s.names, other.Name) })
+	return joined[s] || l.log.home == of && !isShown
+}
+
+// hasExpired reports whether retention explains why a line is gone. A node cannot tell the late lines of an
+// expired log from those of a clone, unless the log has forked.
+func (h *history) hasExpired(l trueLine, of *home, p audit.Period, v *audit.SeriesVerdict, hasNode bool) bool {
+	isOfEarlierLog := slices.ContainsFunc(h.logs, func(own *trueLog) bool {
+		return own.home == of && own.first == l.log.first && own.began.Before(v.Since)
+	})
+	return p.Since.IsZero() && (l.at.Before(v.Since) && (v.Earlier != nil || l.log.home != of && !hasNode) || v.Earlier != nil && isOfEarlierLog && !(hasNode && l.isBranch))
 }
 
 func (l trueLine) describe(audited *home, e *evidence) string {
@@ -216,8 +265,8 @@ func (h *history) isExcepted(l trueLine, of *home, p audit.Period, v *audit.Seri
 		return isChecked && !other.late && !other.log.restarted && h.written[other.text].After(l.at.Add(2*time.Second))
 	}
 	switch {
-	case l.log.home != of:
-		return names(audit.ExceptOtherSeries)
+	case l.log.home != of: // the files may know no name, and know no clone
+		return names(audit.ExceptOtherSeries) || v.Name == ""
 	case p.Until.IsZero() && !holds(func(other trueLine) bool { return !other.late && other.at.After(l.at) }):
 		return names(audit.ExceptNewest)
 	case holds(func(other trueLine) bool {
@@ -238,8 +287,8 @@ type trial struct {
 }
 
 func (c trial) String() string {
-	return fmt.Sprintf("{setup{%v, %v, %v, %d}, parseSteps(%q), question{%d, parseSteps(%q), %d, %d, %v}}",
-		c.named, c.dated, c.shred, c.compress, formatSteps(c.steps), c.home, formatSteps(c.tampering), c.since, c.until, c.node)
+	return fmt.Sprintf("{setup{%v, %v, %v, %d}, parseSteps(%q), question{%d, parseSteps(%q), %d, %d, %v, parseSteps(%q)}}",
+		c.named, c.dated, c.shred, c.compress, formatSteps(c.steps), c.home, formatSteps(c.tampering), c.since, c.until, c.node, formatSteps(c.manner))
 }
 
 // oracle runs trials on one node.
@@ -264,7 +313,8 @@ func (o oracle) run(c trial) *fault {
 	if f := h.judgeFollower(); f != nil {
 		return f
 	}
-	return h.judge(c.question)
+	_, f := h.judge(c.question)
+	return f
 }
 
 // simpler returns the trials that have one thing less.
@@ -273,6 +323,7 @@ func (c trial) simpler() (all []trial) {
 		next := c
 		next.steps = slices.Clone(c.steps)
 		next.tampering = slices.Clone(c.tampering)
+		next.manner = slices.Clone(c.manner)
 		change(&next)
 		if next.String() != c.String() {
 			all = append(all, next)
@@ -293,6 +344,9 @@ func (c trial) simpler() (all []trial) {
 		for n := range min(c.tampering[i].n, 3) {
 			with(func(c *trial) { c.tampering[i].n = n })
 		}
+	}
+	for i := range c.manner {
+		with(func(c *trial) { c.manner = slices.Delete(c.manner, i, i+1) })
 	}
 	for i := range c.steps {
 		with(func(c *trial) { c.steps[i].n = 0 })
@@ -321,8 +375,9 @@ func (o oracle) shrink(c trial, f *fault) (trial, *fault) {
 	return c, f
 }
 
-// explore plays the history of a seed, and returns the faults that random questions reveal.
-func (o oracle) explore(seed uint64, found func(trial, *fault)) {
+// explore plays the history of a seed, and returns the faults that random questions reveal. adjust changes
+// the question with a number, and count sees each verdict.
+func (o oracle) explore(seed uint64, adjust func(int, *question), count func(question, *audit.SeriesVerdict), found func(trial, *fault)) {
 	random := rand.New(rand.NewPCG(seed, 81))
 	c := trial{steps: draw(random, events, 2+random.IntN(7))}
 	c.setup = setup{named: random.IntN(2) == 0, dated: random.IntN(2) == 0, shred: random.IntN(2) == 0, compress: max(0, random.IntN(5)-2)}
@@ -334,9 +389,12 @@ func (o oracle) explore(seed uint64, found func(trial, *fault)) {
 	var report []func() // shrinking plays other histories in the same directory
 	for i := range 12 {
 		c.question = h.ask(random, i >= 2)
-		c.node = i%2 == 0
-		if f, c := h.judge(c.question), c; f != nil {
+		adjust(i, &c.question)
+		v, f := h.judge(c.question)
+		if c := c; f != nil {
 			report = append(report, func() { found(c, f) })
+		} else if v != nil {
+			count(c.question, v)
 		}
 	}
 	for _, do := range report {
@@ -344,18 +402,18 @@ func (o oracle) explore(seed uint64, found func(trial, *fault)) {
 	}
 }
 
-func TestAnAuditAgreesWithWhatReallyHappened(t *testing.T) {
+// exploreAll explores a range of seeds, and reports each kind of fault.
+func exploreAll(t *testing.T, from, seeds uint64, adjust func(int, *question), count func(question, *audit.SeriesVerdict)) {
 	tier.Need(t, tier.Slow)
 	logtest.WithoutSyncs(t)
-	const perNode = 100
-	seeds := tier.Size[uint64](10, 2000, 10_000)
-	for first := uint64(0); first < seeds; first += perNode {
+	const perNode = 20 // an audit lists the starts of all earlier histories on its node
+	for first := from; first < from+seeds; first += perNode {
 		t.Run(fmt.Sprint("from seed ", first), func(t *testing.T) {
 			t.Parallel()
 			withOracle(t, func(o oracle) {
 				reported := map[string]bool{}
-				for seed := first; seed < min(first+perNode, seeds); seed++ {
-					o.explore(seed, func(c trial, f *fault) {
+				for seed := first; seed < min(first+perNode, from+seeds); seed++ {
+					o.explore(seed, adjust, count, func(c trial, f *fault) {
 						if !reported[f.kind] {
 							reported[f.kind] = true
 							c, f = o.shrink(c, f)
@@ -368,23 +426,64 @@ func TestAnAuditAgreesWithWhatReallyHappened(t *testing.T) {
 	}
 }
 
+func TestAnAuditAgreesWithWhatReallyHappened(t *testing.T) {
+	alternate := func(i int, q *question) { q.node = i%3 != 1 }
+	exploreAll(t, 0, tier.Size[uint64](10, 2000, 10_000), alternate, func(question, *audit.SeriesVerdict) {})
+}
+
+// The reconciliation must not lean on the other checks. Each question cripples one of them, or all.
+func TestTheReconciliationAlonePreventsAWrongValid(t *testing.T) {
+	cripple := func(i int, q *question) {
+		q.node = true
+		q.manner = slices.DeleteFunc(q.manner, func(s step) bool { return s.name == "lag" || s.name == "old-node" })
+		for n := range ownChecks {
+			if turn := i % (len(ownChecks) + 1); turn == n || turn == len(ownChecks) {
+				q.manner = append(q.manner, step{"cripple", n})
+			}
+		}
+		if len(q.tampering) == 0 { // a crippled check may accuse an untouched series
+			q.tampering = []step{{"early-copy", i}}
+		}
+	}
+	var alone atomic.Int64
+	count := func(_ question, v *audit.SeriesVerdict) {
+		if len(v.Findings) > 0 && !slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.From == "" }) {
+			alone.Add(1)
+		}
+	}
+	t.Cleanup(func() {
+		t.Logf("in %d audits, only the reconciliation had a finding", alone.Load())
+		if alone.Load() == 0 && !t.Skipped() {
+			t.Error("want some")
+		}
+	})
+	exploreAll(t, 1_000_000, tier.Size[uint64](10, 500, 2000), cripple, count)
+}
+
 // knownCases has a small trial for each repair, so that a few seeds need not meet them by chance.
 var knownCases = map[string]trial{
-	"a late line hides later logs from a node": {setup{}, parseSteps("write rotate late"), question{0, parseSteps("keep-up-to"), 2, 0, true}},
-	"a late line closes the period":            {setup{}, parseSteps("rotate late"), question{0, parseSteps("keep-up-to"), 1, 2, false}},
-	"a late line by hand closes the period":    {setup{compress: 2}, parseSteps("rotate rotate late-by-hand"), question{0, parseSteps("keep-up-to:1"), 2, 3, false}},
-	"a late line of an old release closes it":  {setup{}, parseSteps("rotate late-by-old-release"), question{0, parseSteps("keep-up-to"), 1, 2, false}},
-	"a late line of an earlier log is cut":     {setup{}, parseSteps("rotate write late"), question{0, parseSteps("cut"), 2, 0, true}},
-	"a withheld log has many pages of batches": {setup{}, parseSteps("write rotate" + strings.Repeat(" write", 110) + " late"), question{0, parseSteps("keep-up-to"), 108, 0, true}},
-	"a late line precedes the next start":      {setup{}, parseSteps("outage rotate late-by-hand"), question{0, parseSteps("cut"), 3, 0, false}},
-	"a later series has the name":              {setup{named: true}, parseSteps("lose-all"), question{0, nil, 0, 0, true}},
-	"an earlier series has the name":           {setup{named: true}, parseSteps("lose-all"), question{1, nil, 0, 0, true}},
-	"a new key has the name":                   {setup{named: true}, parseSteps("write new-key"), question{0, nil, 1, 0, true}},
-	"a restart names no predecessor":           {setup{}, parseSteps("lose-file:2 write"), question{0, parseSteps("restore-backup"), 0, 0, true}},
-	"the log of the period is hidden":          {setup{dated: true}, parseSteps("rotate write rotate"), question{0, parseSteps("remove-later-logs:1 hide:1"), 2, 3, false}},
+	"a late line hides later logs from a node": {setup{}, parseSteps("write rotate late"), question{0, parseSteps("keep-up-to"), 2, 0, true, nil}},
+	"a late line closes the period":            {setup{}, parseSteps("rotate late"), question{0, parseSteps("keep-up-to"), 1, 2, false, nil}},
+	"a late line by hand closes the period":    {setup{compress: 2}, parseSteps("rotate rotate late-by-hand"), question{0, parseSteps("keep-up-to:1"), 2, 3, false, nil}},
+	"a late line of an old release closes it":  {setup{}, parseSteps("rotate late-by-old-release"), question{0, parseSteps("keep-up-to"), 1, 2, false, nil}},
+	"a late line of an earlier log is cut":     {setup{}, parseSteps("rotate write late"), question{0, parseSteps("cut"), 2, 0, true, nil}},
+	"a withheld log has many pages of batches": {setup{}, parseSteps("write rotate" + strings.Repeat(" write", 110) + " late"), question{0, parseSteps("keep-up-to"), 108, 0, true, nil}},
+	"a late line precedes the next start":      {setup{}, parseSteps("outage rotate late-by-hand"), question{0, parseSteps("cut"), 3, 0, false, nil}},
+	"a later series has the name":              {setup{named: true}, parseSteps("lose-all"), question{0, nil, 0, 0, true, nil}},
+	"an earlier series has the name":           {setup{named: true}, parseSteps("lose-all"), question{1, nil, 0, 0, true, nil}},
+	"a new key has the name":                   {setup{named: true}, parseSteps("write new-key"), question{0, nil, 1, 0, true, nil}},
+	"a restart names no predecessor":           {setup{}, parseSteps("lose-file:2 write"), question{0, parseSteps("restore-backup"), 0, 0, true, nil}},
+	"the log of the period is hidden":          {setup{dated: true}, parseSteps("rotate write rotate"), question{0, parseSteps("remove-later-logs:1 hide:1"), 2, 3, false, nil}},
 	"the state is lost during an outage":       {setup{}, parseSteps("outage rotate lose-file"), question{}},
 	"a rotated log is shredded":                {setup{shred: true, compress: 1}, parseSteps("rotate"), question{}},
 	"an older log is shredded":                 {setup{shred: true, compress: 2}, parseSteps("rotate rotate"), question{}},
+
+	"the key is declared stolen":        {setup{}, parseSteps("write rotate rotate steal:1"), question{0, parseSteps("early-copy:1"), 1, 4, true, nil}},
+	"a log forked before the period":    {setup{}, parseSteps("clone switch switch"), question{0, nil, 2, 0, true, nil}},
+	"a clone goes on in an expired log": {setup{}, parseSteps("clone switch rotate switch"), question{0, parseSteps("keep-from:1"), 0, 0, true, nil}},
+	"a name is given later":             {setup{}, parseSteps("rename:1 lose-all"), question{0, nil, 0, 0, true, parseSteps("no-subject")}},
+	"two names join three series":       {setup{named: true}, parseSteps("new-key:2 rename:3 lose-all"), question{0, nil, 4, 0, true, nil}},
+	"the last batch is not final":       {setup{}, parseSteps("write end-unsettled"), question{0, parseSteps("early-copy:1"), 0, 0, true, parseSteps("cripple:1")}},
 }
 
 func TestKnownFaultsStayRepaired(t *testing.T) {

@@ -64,12 +64,14 @@ type recorder struct {
 	key  byte
 	dir  string
 	logs []*recorded
+	send func(key byte, at time.Time, data string) *chain.Receipt // that of the ledger, or of a node
 
 	unrelated []string // files whose warnings verify takes out
 }
 
 func newRecorder(t testing.TB, scheme string) *recorder {
-	return &recorder{ledger: newLedger("authority"), scheme: schemes[scheme], key: writer, dir: t.TempDir()}
+	l := newLedger("authority")
+	return &recorder{ledger: l, send: l.send, scheme: schemes[scheme], key: writer, dir: t.TempDir()}
 }
 
 // begin records the first batch of the next day.

@@ -45,6 +45,8 @@ type SeriesVerdict struct {
 	Earlier *Span       `json:"earlier,omitempty"` // the numbers of the logs before them, which are gone or outside the period
 
 	Exceptions []Exception `json:"exceptions,omitempty"` // of a VALID verdict without a node
+
+	Batches *Totals `json:"batches,omitempty"` // nil unless a node has listed them
 }
 
 // SeriesLog is one log of a series.
@@ -92,6 +94,7 @@ type series struct {
 	organisation string // that the verdicts have proved
 	asked        bool   // Client is to find links and later logs
 	silent       error  // why it has not
+	behind       string // why it lagged when the audit began, or ""
 	revoked      bool   // the node has closed the period, because the key can record no more
 	seed         maphash.Seed
 
@@ -102,13 +105,15 @@ type series struct {
 	pairs    pairing.Result
 	lo, hi   int // the first and the last of logs that the verdict is about
 
-	unlisted     findings // about the logs that the node has for the period, and that are not checked
-	lastRecorded position // the key's last batch of the period in the series or under its name, by the node's word
+	totals       *Totals
+	unlisted     findings // about the batches that the node has for the period, and that are not accounted for
+	lastRecorded position // the key's last batch among those
 }
 
 // Series checks that no line is missing from the logs that one recorder has made of a file across its
 // rotations. receiptFile is one of their receipt files, and the others and the links file lie beside
-// it. Series reads one file at a time, and keeps a few hundred bytes of each.
+// it. Series reads one file at a time, and keeps a few hundred bytes of each. With a node, it also keeps
+// the hash of each batch.
 //
 // Without Period.Since, the check begins with the oldest log that is still there. Without Period.Until,
 // it includes the running log. An error means that there is no verdict.
@@ -148,6 +153,7 @@ func (s *series) gather(ctx context.Context, receiptFile string) error {
 		return s.outlines[0].whyNoLog()
 	}
 	s.running, s.key = running, cmp.Or(s.From, named, newest)
+	s.askAboutLag(ctx)
 	if err := s.readLinks(ctx, loglink.FileName(running)); err != nil {
 		return err
 	}
@@ -155,6 +161,7 @@ func (s *series) gather(ctx context.Context, receiptFile string) error {
 		s.askForLinks(ctx, o.first)
 	}
 	for _, o := range slices.Backward(s.outlines) { // a salt must not be newer than the late lines that it counts
+		o.keepsBatches = s.asked
 		o.readAll(ctx, s.seed, s.links.names)
 		s.vouch(ctx, o)
 		for batch := range o.linked {
@@ -224,7 +231,7 @@ func (s *series) wasRotated() bool {
 }
 
 func (s *series) verdict() *SeriesVerdict {
-	v := &SeriesVerdict{Verdict: decide(s.findings), From: s.key, Organisation: s.organisation, Logs: []SeriesLog{}}
+	v := &SeriesVerdict{Verdict: decide(s.findings), From: s.key, Organisation: s.organisation, Logs: []SeriesLog{}, Batches: s.totals}
 	for _, l := range s.checked() {
 		about := SeriesLog{Lines: l.proved, Since: l.begin().time}
 		if l.start != nil {

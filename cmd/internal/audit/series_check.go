@@ -53,10 +53,8 @@ func (s *series) check(ctx context.Context) {
 	}) {
 		s.findings = append(s.findings, s.links.damage...) // such a line may have been the link
 	}
-	if s.silent != nil && s.Current {
-		s.add(record.NotProved, record.CodeNodeSilent, Finding{err: s.silent})
-	} else if s.silent != nil {
-		s.add(record.Valid, record.CodeNodeSilent, Finding{err: s.silent})
+	if s.silent != nil {
+		s.add(s.inDoubt(), record.CodeNodeSilent, Finding{err: s.silent})
 	}
 }
 

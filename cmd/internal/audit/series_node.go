@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,43 +9,80 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit/reconcile"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
-// compareWithNode applies the one rule for an audit with a node: each log of the series, or under its
-// name, of which the node has a batch in the period is among the checked logs or is named in a finding.
-// The verdict on a checked log then says whether its receipt file has all of its batches.
+// Totals says where the batches are that the organisation has recorded in the period. Recorded is the sum
+// of all other numbers.
+type Totals struct {
+	Organisation string `json:"organisation,omitempty"` // without one, the totals are of the keys of the receipt files
+
+	Recorded    int           `json:"recorded"`
+	Held        int           `json:"held"`        // in the checked receipt files
+	Expired     int           `json:"expired"`     // of logs before the oldest checked one, if the period has no beginning
+	Unaccounted int           `json:"unaccounted"` // there are findings about these
+	OtherSeries []OtherSeries `json:"other_series"`
+}
+
+// OtherSeries is a series that the audit is not about. The logs of a key that have no name count as one.
+type OtherSeries struct {
+	Name    string        `json:"name,omitempty"`
+	From    chain.Address `json:"from"`
+	Batches int           `json:"batches"`
+}
+
+// compareWithNode lets package reconcile count the batches of the period, and makes a finding of each
+// leftover. What follows only chooses the codes of these findings.
 func (s *series) compareWithNode(ctx context.Context) error {
-	own, oldest := s.recordedByKey(), s.logs[s.lo]
-	period := s.Period
-	if period.Since.IsZero() {
-		period.Since = oldest.begin().time
-	}
-	named, keys, err := s.namedLogs(ctx, own)
+	issuers, err := s.issuers(ctx)
 	if err != nil {
 		return err
 	}
-	for _, k := range keys {
-		logs, err := s.logsDuring(ctx, k, period)
-		if err != nil {
-			return err
+	b := s.newBooks()
+	balance, err := b.balance(ctx, issuers)
+	if err != nil {
+		return err
+	}
+	s.totals = &Totals{Organisation: issuers[0].Organisation, Recorded: balance.Recorded, Held: balance.Held, Expired: balance.Expired, OtherSeries: []OtherSeries{}}
+	for other, batches := range balance.Others {
+		s.totals.OtherSeries = append(s.totals.OtherSeries, OtherSeries{other.Name, other.Key, batches})
+	}
+	slices.SortFunc(s.totals.OtherSeries, func(a, b OtherSeries) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.From, b.From))
+	})
+	reported := map[reconcile.Ref]bool{}
+	for _, l := range balance.Leftovers {
+		s.totals.Unaccounted += len(l.Batches)
+		s.addLeftover(l, b.starts[l.Log])
+		reported[l.Log] = true
+	}
+	for _, name := range balance.Names {
+		if isFirm(name.Entry) && s.isBeforeWholeSeries(positionOfEntry(name.Entry)) && !reported[name.Log] {
+			s.unlisted.add(record.Valid, record.CodeLogRestarted, aboutEntries(name.Log.Key, b.starts[name.Log], name.Entry, name.Entry))
+			reported[name.Log] = true
 		}
-		for _, name := range named {
-			if name.log.key == k.key && s.isBeforeWholeSeries(name.at) && !slices.Contains(logs, name.log) {
-				name.log.since, name.log.until = name.at, name.at
-				name.log.id = name.id
-				logs = append(logs, name.log)
-			}
-		}
-		for _, l := range logs {
-			isNamed := slices.ContainsFunc(named, func(name logName) bool { return name.log == l })
-			if err := s.accountFor(ctx, k, l, isNamed); err != nil {
-				return err
-			}
-		}
+	}
+	if behind := cmp.Or(s.behind, b.behind); behind != "" {
+		return fmt.Errorf("it may lack the latest records, because %s", behind)
 	}
 	return nil
 }
+
+// askAboutLag comes before all other requests, because not every answer says that the node lags. If the
+// node fails, the next request shows that.
+func (s *series) askAboutLag(ctx context.Context) {
+	if !s.hasNode() {
+		return
+	}
+	if page, err := s.Client.FindRecords(ctx, client.RecordQuery{Limit: 1}); err == nil {
+		s.behind = page.Behind
+	}
+}
+
+// isFirm reports whether a record is in the chain for good, and is not a thief's. Only such a record can
+// make a series NOT VALID.
+func isFirm(e reconcile.Entry) bool { return e.Settled && e.StolenSince == 0 }
 
 // isBeforeWholeSeries reports whether a place is before the first log of the series, and the auditor has
 // demanded everything. Without a beginning of the period, only retention limits the demand.
@@ -53,134 +91,121 @@ func (s *series) isBeforeWholeSeries(at position) bool {
 	return s.Period.Since.IsZero() && oldest != nil && oldest.Reason == loglink.First && at.before(oldest.position)
 }
 
-// recordedByKey returns the logs of the series' key. What the files say about them saves requests.
-func (s *series) recordedByKey() *recordedLogs {
-	k := newRecordedLogs(s.Client, s.key)
-	for _, l := range s.logs {
-		recorded := k.withFirst(l.firstBatch())
-		recorded.start = l.start
-		if l.outline != nil && l.err == nil {
-			k.known[l.last] = recorded
-			for batch := range l.linked {
-				k.known[batch] = recorded
-			}
-		}
-	}
-	return k
-}
-
-// logName is a record that gives one of the series' names to a log.
-type logName struct {
-	log *recordedLog
-	at  position
-	id  chain.Hash
-}
-
-// namedLogs returns the logs that the organisation has recorded under the names of the series, and the
-// keys of these logs, beginning with own. On a chain without organisations, only that key counts.
-func (s *series) namedLogs(ctx context.Context, own *recordedLogs) (named []logName, keys []*recordedLogs, _ error) {
-	account, err := s.Client.Account(ctx, s.key)
-	if err != nil {
-		return nil, nil, err
-	}
-	keys = []*recordedLogs{own}
-	for _, name := range s.names() {
-		query := client.RecordQuery{Subject: name, From: s.key, Organisation: account.Organisation, Limit: recordsPerPage, Truncate: true}
-		for page, err := range s.Client.RecordPages(ctx, query) {
-			if err != nil {
-				return nil, nil, err
-			}
-			for _, r := range page.Records {
-				b, isName := record.Record{Subject: r.Subject, Text: r.Text, Withdrawn: r.Withdrawal}.NamedBatch()
-				if !isName || b.Lines == 0 || !counts(r) {
-					continue
-				}
-				at := slices.IndexFunc(keys, func(k *recordedLogs) bool { return k.key == r.From })
-				if at < 0 {
-					at = len(keys)
-					keys = append(keys, newRecordedLogs(s.Client, r.From))
-				}
-				named = append(named, logName{keys[at].withFirst(loglink.HashOf(r.Text)), positionOfEntry(r), r.ID})
-			}
-		}
-	}
-	return named, keys, nil
-}
-
-// logsDuring is recordedLogs.during, but fails if the demand for a current answer cannot be met.
-func (s *series) logsDuring(ctx context.Context, k *recordedLogs, p Period) ([]*recordedLog, error) {
-	if p.precedes(p.Since) {
-		return nil, nil
-	}
-	logs, behind, err := k.during(ctx, p)
-	if behind != "" && s.Current {
-		return nil, fmt.Errorf("it may lack the latest records, because %s", behind)
-	}
-	return logs, err
-}
-
-// accountFor adds a finding about a log of the period, unless it is checked or has nothing to do with the series.
-func (s *series) accountFor(ctx context.Context, k *recordedLogs, l *recordedLog, isNamed bool) error {
-	begun, err := k.startOf(ctx, l)
-	if err != nil {
-		return err
-	}
-	oldest := s.logs[s.lo]
-	at := -1 // the index of the log among the files
-	kin := unrelated
-	if k.key == s.key {
-		at = slices.IndexFunc(s.logs, func(held *log) bool { return held.firstBatch() == l.first })
-		kin = linked
-	}
-	if k.key == s.key && at < 0 {
-		kin, err = k.kinshipOf(ctx, l, k.withFirst(oldest.firstBatch()))
-	}
-	isNamed = isNamed || begun != nil && slices.Contains(s.names(), begun.Name)
-	if err != nil || kin == unrelated && !isNamed {
-		return err
-	}
-	if k.key == s.key && s.lastRecorded.before(l.until) {
-		s.lastRecorded = l.until
-	}
-	about := Finding{From: l.key, Transaction: l.id, Since: l.since.time, Until: l.until.time}
+// aboutEntries returns a finding that names a log by the node's records of it. begun may be nil.
+func aboutEntries(key chain.Address, begun *start, first, last reconcile.Entry) Finding {
+	about := Finding{From: key, Transaction: first.ID, Since: positionOfEntry(first).time, Until: positionOfEntry(last).time}
 	if begun != nil {
 		about.Logs = &Span{begun.Number, begun.Number}
 	}
-	isEarlier := l.begin().before(oldest.begin()) && (begun != nil || l.since.before(oldest.begin()))
-	isChecked := s.lo <= at && at <= s.hi
-	switch {
-	case isChecked && l.hasBranch:
-		s.unlisted.add(record.Valid, record.CodeLogForked, about)
-	case isChecked:
-	case kin == linked && s.Period.Since.IsZero() && (isEarlier || at >= 0 && at < s.lo): // it has expired
-	case at >= 0 && at < s.lo && s.logs[at].outline != nil && s.logs[at].last == l.latest:
-		s.unlisted.add(record.NotProved, record.CodeNoReceiptYet, s.about(at))
-	case at >= 0 && at < s.lo:
-		s.unlisted.add(record.NotValid, CodeLogCut, s.about(at))
-	case kin == linked:
-		s.unlisted.add(record.NotValid, CodeLogMissing, about)
-	case isEarlier:
-		s.unlisted.add(record.Valid, record.CodeLogRestarted, about)
-	default:
-		s.unlisted.add(record.Valid, CodeOtherSeries, about)
-	}
-	return nil
+	return about
 }
 
-// addUnlisted adds the findings of compareWithNode, except about logs whose absence the links have shown.
+// addLeftover adds at least one finding. begun is the start of the log, or nil.
+func (s *series) addLeftover(l *reconcile.Leftover, begun *start) {
+	held := slices.IndexFunc(s.logs, func(held *log) bool {
+		return l.Log.Key == s.key && l.Log.Hash == held.firstBatch() && l.Log.Hash != chain.Hash{}
+	})
+	var firm, stolen, unsettled []reconcile.Entry
+	for _, batch := range l.Batches {
+		switch {
+		case isFirm(batch.Entry):
+			firm = append(firm, batch.Entry)
+		case batch.StolenSince > 0:
+			stolen = append(stolen, batch.Entry)
+		default:
+			unsettled = append(unsettled, batch.Entry)
+		}
+	}
+	for _, entries := range [][]reconcile.Entry{firm, stolen, unsettled} {
+		if len(entries) == 0 {
+			continue
+		}
+		first, last := entries[0], entries[len(entries)-1]
+		f := aboutEntries(l.Log.Key, begun, first, last)
+		f.Result, f.Code = s.inDoubt(), CodeUnaccounted
+		f.Batches = len(entries)
+		f.StolenSince = first.StolenSince
+		f.isUnsettled = !first.Settled
+		f.isUnplaced = !l.IsJoined
+		if s.lo <= held && held <= s.hi && s.logs[held].outline != nil {
+			f.Receipt = s.logs[held].path
+		}
+		if isFirm(first) {
+			f = s.explain(f, l, begun, held)
+		}
+		if isFirm(first) && l.Log.Key == s.key && s.lastRecorded.before(positionOfEntry(last)) {
+			s.lastRecorded = positionOfEntry(last)
+		}
+		s.unlisted = append(s.unlisted, f)
+	}
+}
+
+// explain gives the finding about a leftover a more precise code, if there is one. held is the index of
+// the log among the files, or -1.
+func (s *series) explain(f Finding, l *reconcile.Leftover, begun *start, held int) Finding {
+	oldest := s.logs[s.lo]
+	began := positionOfEntry(l.Batches[0].Entry)
+	if begun != nil {
+		began = begun.position
+	}
+	isEarlier := began.before(oldest.begin())
+	isHeldBeforePeriod := 0 <= held && held < s.lo
+	hasSameName := begun != nil && oldest.start != nil && begun.Name == oldest.start.Name
+	mayBeRestart := l.IsJoined || l.Log.Key == s.key && hasSameName
+	switch {
+	case f.Receipt != "" && l.IsForked:
+		f.Result, f.Code = record.Valid, record.CodeLogForked
+	case f.Receipt != "": // the log goes on
+	case l.IsLinked && isEarlier && s.Period.Since.IsZero(): // it is no log that retention explains, but it is as old
+	case isHeldBeforePeriod && !s.Period.Since.IsZero():
+		f = s.about(held)
+		f.Result, f.Code = record.NotValid, CodeLogCut
+		if s.logs[held].outline != nil && s.logs[held].last == l.Batches[len(l.Batches)-1].Hash {
+			f.Result, f.Code = record.NotProved, record.CodeNoReceiptYet
+		}
+	case l.IsLinked:
+		f.Result, f.Code = record.NotValid, CodeLogMissing
+	case mayBeRestart && isEarlier:
+		f.Result, f.Code = record.Valid, record.CodeLogRestarted
+	case mayBeRestart:
+		f.Result, f.Code = record.Valid, CodeOtherSeries
+	}
+	return f
+}
+
+// inDoubt returns the result for what a node leaves open.
+func (s *series) inDoubt() record.Result {
+	if s.Current {
+		return record.NotProved
+	}
+	return record.Valid
+}
+
+// addUnlisted adds the findings of compareWithNode, unless another finding has said the same.
 func (s *series) addUnlisted() {
+	known := s.findings
 	for _, f := range s.unlisted {
-		isKnown := f.Code == CodeLogMissing && f.Logs != nil && slices.ContainsFunc(s.findings, func(other Finding) bool {
-			return other.Code == f.Code && other.Logs != nil && other.Logs.First <= f.Logs.First && f.Logs.First <= other.Logs.Last
-		})
-		if !isKnown {
+		if !slices.ContainsFunc(known, f.repeats) {
 			s.findings = append(s.findings, f)
 		}
 	}
 }
 
-// endsWithItsKey reports whether the node knows that the key is revoked, and has recorded nothing in the
-// series or under its name after a log.
+// repeats reports whether a finding about a leftover adds nothing to one of the series' other checks.
+func (f Finding) repeats(other Finding) bool {
+	switch {
+	case severity[other.Result] > severity[f.Result]:
+		return false
+	case f.Code == CodeLogMissing && other.Code == CodeLogMissing:
+		return f.Logs != nil && other.Logs != nil && other.Logs.First <= f.Logs.First && f.Logs.First <= other.Logs.Last
+	case f.Code == CodeUnaccounted && f.StolenSince == 0 && f.Receipt != "" && f.Receipt == other.Receipt:
+		return other.Code == record.CodeLogGoesOn || other.Code == record.CodeNoReceiptYet || other.Code == CodeLogCut
+	}
+	return false
+}
+
+// endsWithItsKey reports whether the node knows that the key is revoked, and has recorded nothing after a
+// log that may belong to the series. Stolen batches have findings of their own.
 func (s *series) endsWithItsKey(ctx context.Context, l *log) bool {
 	if !s.hasNode() || l.start == nil || l.ended.before(s.lastRecorded) {
 		return false

@@ -35,8 +35,8 @@ func hashLine(seed maphash.Seed, l *record.Leaf) uint64 {
 	return maphash.Bytes(seed, bytes.TrimPrefix(l.Line, []byte("\uFEFF")))
 }
 
-// outline is what the check keeps of a receipt file. Its size does not depend on that of the file.
-// Only vouches is verified.
+// outline is what the check keeps of a receipt file. Apart from batches, its size does not depend on
+// that of the file. Only vouches is verified.
 type outline struct {
 	path string
 	from chain.Address
@@ -56,6 +56,9 @@ type outline struct {
 	proven    batchEnd      // the last batch with a receipt
 	firstMark *loglink.Late // of the first batch; nil if that has no salt left
 
+	keepsBatches bool
+	batches      []chain.Hash // those with a receipt, if keepsBatches is set
+
 	batch   record.Batch   // the last one so far
 	waiting []batchEnd     // those without a receipt
 	receipt *chain.Receipt // the last one so far; nil once vouches is set
@@ -66,6 +69,7 @@ type outline struct {
 
 // batchEnd is the state of a log after one of its batches.
 type batchEnd struct {
+	hash          chain.Hash
 	number, lines uint64
 	mark          loglink.Late // of the last salt
 	isRunning     bool         // as in outline
@@ -195,7 +199,7 @@ func (o *outline) noteBatches(r *record.BatchReader, salt [16]byte, isLinked fun
 	}
 	if newest != o.batch {
 		o.batch, o.last, o.sealed = newest, loglink.HashOf(newest.String()), newest.After+newest.Lines
-		end := batchEnd{o.proven.number + uint64(len(o.waiting)) + 1, o.sealed, loglink.LateIn(salt), o.isRunning}
+		end := batchEnd{o.last, o.proven.number + uint64(len(o.waiting)) + 1, o.sealed, loglink.LateIn(salt), o.isRunning}
 		o.isRunning = false
 		o.waiting = append(o.waiting, end)
 		if end.number == 1 && len(o.Sample) > 0 {
@@ -207,6 +211,9 @@ func (o *outline) noteBatches(r *record.BatchReader, salt [16]byte, isLinked fun
 	}
 	for len(o.waiting) > len(r.Waiting()) {
 		o.proven, o.waiting = o.waiting[0], o.waiting[1:]
+		if o.keepsBatches {
+			o.batches = append(o.batches, o.proven.hash)
+		}
 	}
 	if o.proven.isRunning {
 		o.running, o.runningReceipt = o.ended, o.receipt

@@ -366,7 +366,7 @@ func TestUnprovedLinesDoNotHideTheOrganisation(t *testing.T) {
 	r := newRecorder(t, "logrotate")
 	p := r.rules.Params
 	p.Organisations = map[string]chain.Address{"north": address(writer)}
-	r.ledger = ledgerOf(p)
+	*r.ledger = *ledgerOf(p)
 	for d := 1; d <= 2; d++ {
 		r.record(1).save().writeLog(d, append(r.logs[d-1].lines, "unread"))
 		says(t, r.verify(t, always).Summary, "(north)")

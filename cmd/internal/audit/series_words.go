@@ -137,6 +137,8 @@ func describeUnlisted(f Finding) string {
 	}
 	evidence := fmt.Sprintf("the node has lines of it that were recorded%s (see transaction %s)", f.when(), f.Transaction)
 	switch f.Code {
+	case CodeUnaccounted:
+		return describeUnaccounted(f, log)
 	case CodeLogMissing:
 		return fmt.Sprintf("%s is missing, although %s", log, evidence)
 	case record.CodeLogForked:
@@ -145,6 +147,54 @@ func describeUnlisted(f Finding) string {
 		return fmt.Sprintf("the recorder has begun again, and %s of an earlier series of %s was not checked, although %s", log, f.From, evidence)
 	}
 	return fmt.Sprintf("%s of a later series of %s was not checked, although %s", log, f.From, evidence)
+}
+
+func describeUnaccounted(f Finding, log string) string {
+	text := fmt.Sprintf("the node has %s that you do not hold, in %s of %s, recorded%s (see transaction %s)", batches(f.Batches), log, f.From, f.when(), f.Transaction)
+	if f.isUnplaced {
+		text += "; nothing shows that this log belongs to another series"
+	}
+	if f.StolenSince > 0 {
+		text += fmt.Sprintf("; the organisation has declared the key stolen since block %d, so the lines may be either a thief's or its own", f.StolenSince)
+	} else if f.isUnsettled {
+		text += "; the block of that transaction is not final yet"
+	}
+	return text
+}
+
+func batches(n int) string {
+	if n == 1 {
+		return "1 batch"
+	}
+	return fmt.Sprintf("%d batches", n)
+}
+
+// describe states the totals in one or two sentences.
+func (t *Totals) describe() string {
+	text := fmt.Sprintf("In the period, %s recorded %s of logs, of which you hold %d.", cmp.Or(t.Organisation, "the keys of your receipt files"), batches(t.Recorded), t.Held)
+	var rest, others []string
+	if t.Unaccounted > 0 {
+		rest = append(rest, batches(t.Unaccounted)+" without an account")
+	}
+	if t.Expired > 0 {
+		rest = append(rest, batches(t.Expired)+" of expired logs")
+	}
+	total := 0
+	for _, other := range t.OtherSeries {
+		total += other.Batches
+		if other.Name != "" {
+			others = append(others, fmt.Sprintf("%d of %q", other.Batches, other.Name))
+		} else {
+			others = append(others, fmt.Sprintf("%d of %s without a name", other.Batches, other.From))
+		}
+	}
+	if total > 0 {
+		rest = append(rest, fmt.Sprintf("%s of other series (%s)", batches(total), strings.Join(others, ", ")))
+	}
+	if len(rest) > 0 {
+		text += fmt.Sprintf(" That leaves %s.", strings.Join(rest, ", and "))
+	}
+	return text
 }
 
 // exceptionWords complete the sentence "Without a node, the files cannot show".
@@ -171,11 +221,17 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	switch {
 	case v.Result != record.Valid:
 	case s.hasNode():
-		say("This depends on the node at %s, which was also asked for all logs of the period.", s.Client.Redacted())
+		say("This depends on the node at %s, which was also asked for all batches of the period.", s.Client.Redacted())
 	case s.Genesis != nil:
 		say("This depends on the genesis file of chain %s.", s.Genesis.Params.ChainID)
 	}
-	sentences = append(sentences, s.Period.describe(s.revoked)...)
+	sentences = append(sentences, s.Period.describe(s.revoked && s.totals.Unaccounted == 0)...)
+	if s.revoked && s.totals.Unaccounted > 0 {
+		say("The node confirms that the key is revoked, so check its successor for the time after that.")
+	}
+	if s.totals != nil {
+		say("%s", s.totals.describe())
+	}
 	say("The dates say when the lines were recorded, which may be later than they were written.")
 	switch {
 	case len(v.Logs) == 0, slices.ContainsFunc(v.Findings, Finding.StandsIn):
