@@ -27,11 +27,7 @@ func (routes *routes) receiveBody(limit int64) func(huma.Context, func(huma.Cont
 		case refused:
 			p.write(w)
 		case errors.As(err, &tooLarge):
-			origin := ""
-			if ctx.Operation().Path == "/v1/transactions" {
-				origin = ", which is the size of a block of this chain (max_block_bytes)"
-			}
-			newProblem(http.StatusRequestEntityTooLarge, "the request body is too large: this route takes at most %d bytes%s", limit, origin).write(w)
+			routes.tooLarge(ctx.Operation().Path, limit).write(w)
 		case err != nil:
 			newProblem(http.StatusRequestTimeout, "cannot read the request body: %v", err).write(w)
 		default:
@@ -39,6 +35,16 @@ func (routes *routes) receiveBody(limit int64) func(huma.Context, func(huma.Cont
 			next(ctx)
 		}
 	}
+}
+
+// tooLarge names the limit of a route, and the size of a block only where that limits the body too.
+func (routes *routes) tooLarge(path string, limit int64) *problem {
+	detail := fmt.Sprintf("the request body is too large: this route takes at most %d bytes", limit)
+	switch path {
+	case "/v1/transactions", "/v1/blocks", "/v1/explain":
+		detail += fmt.Sprintf(", and a block of this chain has at most %d (max_block_bytes)", routes.node.Rules().Params.MaxBlockBytes)
+	}
+	return newProblem(http.StatusRequestEntityTooLarge, "%s", detail)
 }
 
 // receivedBody is a body in memory. Huma copies it in one piece, and closing it frees its bytes.

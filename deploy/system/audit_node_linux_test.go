@@ -40,7 +40,10 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 	finds("cut --gapless", "NOT VALID nonce_missing withdrawn")
 	finds("export --gapless --until 2998", "VALID withdrawn")
 	finds("new/r.jsonl --series --file new --until 2998", "VALID log_restarted")
+	finds("old/r.jsonl --series --file old --until 9999", "NOT PROVED YET period_open other_series")
 	finds("old/r.jsonl --series --file old --until 2998", "NOT PROVED YET period_open other_series")
+	north.output(`lp2pnode checkpoint publish www --origin north.example.org/union --once && printf 'log %s\nquorum none\n' "$(cat www/log.vkey)" >policy`)
+	north.says("lp2pnode verify export --gapless --policy policy --checkpoints www --api off --from "+key, 2, "^NOT PROVED YET: .*the genesis file is missing")
 	north.output("echo unproved >>new/app.log")
 	finds("new/r.jsonl --series --file new --exclude '*.txt'", "NOT PROVED YET log_grown log_restarted excluded")
 

@@ -75,7 +75,8 @@ func (h *history) stopTwin() {
 // keepCopy makes a backup of the machine.
 func (h *history) keepCopy(int) { h.kept = h.copyHome() }
 
-// runCopy replaces the machine with that backup.
+// runCopy replaces the machine with that backup. The follower refuses a receipt file whose log has gone
+// on, which the operator then removes.
 func (h *history) runCopy(int) {
 	if h.kept == nil || !h.kept.key.Equal(h.key) {
 		return
@@ -83,6 +84,14 @@ func (h *history) runCopy(int) {
 	h.finish()
 	h.home, h.kept = h.kept, nil
 	h.homes = append(h.homes, h.home)
+	earlier := h.failure
+	h.resume()
+	h.pass()
+	h.stop()
+	if h.failure != earlier {
+		h.failure = earlier
+		check(os.Remove(receiptIn(h.root)))
+	}
 	h.resume()
 }
 

@@ -478,11 +478,11 @@ var knownCases = map[string]trial{
 	"a rotated log is shredded":                {setup{shred: true, compress: 1}, parseSteps("rotate"), question{}},
 	"an older log is shredded":                 {setup{shred: true, compress: 2}, parseSteps("rotate rotate"), question{}},
 
-	"the key is declared stolen":        {setup{}, parseSteps("write rotate rotate steal:1"), question{0, parseSteps("early-copy:1"), 1, 4, true, nil}},
-	"a log forked before the period":    {setup{}, parseSteps("clone switch switch"), question{0, nil, 2, 0, true, nil}},
+	"the key is declared stolen":        {setup{}, parseSteps("write write write steal:1"), question{0, parseSteps("early-copy:1"), 1, 4, true, nil}},
+	"a log forked before the period":    {setup{}, parseSteps("clone:1 switch switch switch"), question{1, nil, 3, 0, true, nil}},
 	"a clone goes on in an expired log": {setup{}, parseSteps("clone switch rotate switch"), question{0, parseSteps("keep-from:1"), 0, 0, true, nil}},
 	"a name is given later":             {setup{}, parseSteps("rename:1 lose-all"), question{0, nil, 0, 0, true, parseSteps("no-subject")}},
-	"two names join three series":       {setup{named: true}, parseSteps("new-key:2 rename:3 lose-all"), question{0, nil, 4, 0, true, nil}},
+	"an earlier log had the name":       {setup{named: true}, parseSteps("rename:3 clone:1 lose-all switch rename:1 rotate rotate switch switch"), question{0, nil, 8, 0, true, nil}},
 	"the last batch is not final":       {setup{}, parseSteps("write end-unsettled"), question{0, parseSteps("early-copy:1"), 0, 0, true, parseSteps("cripple:1")}},
 }
 

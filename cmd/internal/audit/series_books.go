@@ -16,7 +16,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
-const recordsPerPage = 100
+const (
+	recordsPerPage = 100
+	lastYear       = 9999
+)
 
 // books fills the books of the reconciliation from a node. It enters every record that the node lists.
 type books struct {
@@ -124,11 +127,8 @@ func (b *books) listAll(ctx context.Context, q client.RecordQuery) error {
 // listOutside lists further pages of a key's batches, first back from the period and then on from its end.
 func (b *books) listOutside(ctx context.Context, key chain.Address, pages int) error {
 	queries, isBegun := b.outside[key]
-	if !isBegun && !b.period.Since.IsZero() {
-		queries = append(queries, client.RecordQuery{Logs: string(logdata.Batches), From: key, Until: b.period.Since.Add(-time.Millisecond), NewestFirst: true})
-	}
-	if !isBegun && !b.period.Until.IsZero() {
-		queries = append(queries, client.RecordQuery{Logs: string(logdata.Batches), From: key, Since: b.period.Until.Add(time.Millisecond)})
+	if !isBegun {
+		queries = b.queriesOutside(key)
 	}
 	for ; pages > 0 && len(queries) > 0; pages-- {
 		more, err := b.listPage(ctx, &queries[0])
@@ -142,6 +142,18 @@ func (b *books) listOutside(ctx context.Context, key chain.Address, pages int) e
 	b.outside[key] = queries
 	b.Complete[key] = len(queries) == 0
 	return nil
+}
+
+// queriesOutside leaves out a side of the period that has no bound, or one beyond the dates that a node accepts.
+func (b *books) queriesOutside(key chain.Address) (queries []client.RecordQuery) {
+	before, after := b.period.Since.Add(-time.Millisecond), b.period.Until.Add(time.Millisecond)
+	if before.UnixMilli() >= 0 {
+		queries = append(queries, client.RecordQuery{Logs: string(logdata.Batches), From: key, Until: before, NewestFirst: true})
+	}
+	if !b.period.Until.IsZero() && after.UTC().Year() <= lastYear {
+		queries = append(queries, client.RecordQuery{Logs: string(logdata.Batches), From: key, Since: after})
+	}
+	return queries
 }
 
 // listPage enters one page, and moves the query on to the next.

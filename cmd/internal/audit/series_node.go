@@ -156,7 +156,7 @@ func (s *series) explain(f Finding, l *reconcile.Leftover, begun *start, held in
 	case f.Receipt != "" && l.IsForked:
 		f.Result, f.Code = record.Valid, record.CodeLogForked
 	case f.Receipt != "": // the log goes on
-	case l.IsLinked && isEarlier && s.Period.Since.IsZero(): // it is no log that retention explains, but it is as old
+	case l.IsLinked && isEarlier && s.Period.Since.IsZero(): // it may have expired on another branch
 	case isHeldBeforePeriod && !s.Period.Since.IsZero():
 		f = s.about(held)
 		f.Result, f.Code = record.NotValid, CodeLogCut
