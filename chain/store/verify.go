@@ -310,7 +310,10 @@ func (r *replay) finish(ctx context.Context) error {
 		return err
 	}
 	for _, want := range []row{
-		{formatKey, encodeFormat(adoptedPart(format) + CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]}, {listedKey, r.tip.Hash[:]},
+		{formatKey, encodeFormat(adoptedPart(format) + CurrentFormat)},
+		{genesisKey, genesis[:]},
+		{tipKey, r.tip.Hash[:]},
+		{listedKey, r.tip.Hash[:]},
 		{logsListedKey, r.tip.Hash[:]},
 	} {
 		if err := r.same(want); err != nil {

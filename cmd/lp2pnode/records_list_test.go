@@ -38,8 +38,14 @@ func TestAStreamedListLooksLikeOnePrintedAtOnce(t *testing.T) {
 		json           bool
 		behind         string
 	}{
-		{records: 0}, {records: 0, json: true}, {records: 1, json: true}, {records: 3000, json: true, behind: "it has no peers"},
-		{records: 1}, {records: rowsPerPart}, {records: rowsPerPart + 1, behind: "it has no peers"}, {records: rowsPerPart + 1, width: 80},
+		{records: 0},
+		{records: 0, json: true},
+		{records: 1, json: true},
+		{records: 3000, json: true, behind: "it has no peers"},
+		{records: 1},
+		{records: rowsPerPart},
+		{records: rowsPerPart + 1, behind: "it has no peers"},
+		{records: rowsPerPart + 1, width: 80},
 	} {
 		var want, got bytes.Buffer
 		open := func(out *bytes.Buffer) *cli {

@@ -34,7 +34,7 @@ async function* mentions(from, hash) {
   for (let [pages, after] = [0, ""]; pages < MOST_PAGES; pages++) {
     /** @type {(Place & {data: string})[]} */
     const page = await get(`/v1/records/${hash}?limit=${PAGE}&from=${from}${after}`);
-    yield* page;
+    yield* page.filter((m) => m.from === from);
     if (page.length < PAGE) return;
     after = `&after=${page[PAGE - 1].height}:${page[PAGE - 1].index}`;
   }
