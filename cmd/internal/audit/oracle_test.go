@@ -260,6 +260,10 @@ func (h *history) isExcepted(l trueLine, of *home, p audit.Period, v *audit.Seri
 		return slices.ContainsFunc(h.lines, func(other trueLine) bool { return other.log.home == of && held[other.text] && fits(other) })
 	}
 	names := func(e audit.Exception) bool { return slices.Contains(v.Exceptions, e) }
+	isNewer := func(other trueLine) bool { // a restart records old lines again, which makes no copy of them newer
+		isRepeated := other.log.restarted && h.written[other.text].Before(h.written[l.text])
+		return !other.late && other.at.After(l.at) && !isRepeated
+	}
 	isCounted := func(other trueLine) bool {
 		isChecked := p.Until.IsZero() || !other.log.began.After(p.Until)
 		return isChecked && !other.late && !other.log.restarted && h.written[other.text].After(l.at.Add(2*time.Second))
@@ -267,7 +271,7 @@ func (h *history) isExcepted(l trueLine, of *home, p audit.Period, v *audit.Seri
 	switch {
 	case l.log.home != of: // the files may know no name, and know no clone
 		return names(audit.ExceptOtherSeries) || v.Name == ""
-	case p.Until.IsZero() && !holds(func(other trueLine) bool { return !other.late && other.at.After(l.at) }):
+	case p.Until.IsZero() && !holds(isNewer):
 		return names(audit.ExceptNewest)
 	case holds(func(other trueLine) bool {
 		return h.unmarked[other.text] && other.at.After(p.Until) && !other.log.began.After(l.at)
@@ -478,12 +482,13 @@ var knownCases = map[string]trial{
 	"a rotated log is shredded":                {setup{shred: true, compress: 1}, parseSteps("rotate"), question{}},
 	"an older log is shredded":                 {setup{shred: true, compress: 2}, parseSteps("rotate rotate"), question{}},
 
-	"the key is declared stolen":        {setup{}, parseSteps("write write write steal:1"), question{0, parseSteps("early-copy:1"), 1, 4, true, nil}},
-	"a log forked before the period":    {setup{}, parseSteps("clone:1 switch switch switch"), question{1, nil, 3, 0, true, nil}},
-	"a clone goes on in an expired log": {setup{}, parseSteps("clone switch rotate switch"), question{0, parseSteps("keep-from:1"), 0, 0, true, nil}},
-	"a name is given later":             {setup{}, parseSteps("rename:1 lose-all"), question{0, nil, 0, 0, true, parseSteps("no-subject")}},
-	"an earlier log had the name":       {setup{named: true}, parseSteps("rename:3 clone:1 lose-all switch rename:1 rotate rotate switch switch"), question{0, nil, 8, 0, true, nil}},
-	"the last batch is not final":       {setup{}, parseSteps("write end-unsettled"), question{0, parseSteps("early-copy:1"), 0, 0, true, parseSteps("cripple:1")}},
+	"the key is declared stolen":           {setup{}, parseSteps("write write write steal:1"), question{0, parseSteps("early-copy:1"), 1, 4, true, nil}},
+	"a log forked before the period":       {setup{}, parseSteps("clone:1 switch switch switch"), question{1, nil, 3, 0, true, nil}},
+	"a clone goes on in an expired log":    {setup{}, parseSteps("clone switch rotate switch"), question{0, parseSteps("keep-from:1"), 0, 0, true, nil}},
+	"a name is given later":                {setup{}, parseSteps("rename:1 lose-all"), question{0, nil, 0, 0, true, parseSteps("no-subject")}},
+	"an earlier log had the name":          {setup{named: true}, parseSteps("rename:3 clone:1 lose-all switch rename:1 rotate rotate switch switch"), question{0, nil, 8, 0, true, nil}},
+	"an earlier series is declared stolen": {setup{}, parseSteps("rename:2 steal"), question{1, nil, 0, 0, true, nil}},
+	"the last batch is not final":          {setup{}, parseSteps("write end-unsettled"), question{0, parseSteps("early-copy:1"), 0, 0, true, parseSteps("cripple:1")}},
 }
 
 func TestKnownFaultsStayRepaired(t *testing.T) {

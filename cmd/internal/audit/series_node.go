@@ -58,7 +58,7 @@ func (s *series) compareWithNode(ctx context.Context) error {
 		reported[l.Log] = true
 	}
 	for _, name := range balance.Names {
-		if isFirm(name.Entry) && s.isBeforeWholeSeries(positionOfEntry(name.Entry)) && !reported[name.Log] {
+		if s.isBeforeWholeSeries(positionOfEntry(name.Entry)) && !reported[name.Log] {
 			s.unlisted.add(record.Valid, record.CodeLogRestarted, aboutEntries(name.Log.Key, b.starts[name.Log], name.Entry, name.Entry))
 			reported[name.Log] = true
 		}
