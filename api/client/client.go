@@ -66,7 +66,7 @@ type Client struct {
 	missed    atomic.Pointer[time.Time]            // when noteMiss has last reported a miss
 	connected atomic.Pointer[time.Time]            // when an answer has last said that its node is not cut off
 	adopted   atomic.Pointer[chainview.Recoveries] // the recoveries that the node has last shown, or nil
-	trusted   []chain.Hash                         // of TrustRecoveries; nil trusts all
+	trusted   *[]chain.Hash                        // of TrustRecoveries; nil trusts all
 
 	cutOff    atomic.Pointer[string] // nil unless the node is cut off
 	onWarning atomic.Pointer[func(Diagnosis)]
@@ -204,7 +204,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	if err == nil {
 		err = c.checkResponse(resp, path, wantType)
 	}
-	c.limits.note(method, awayOf(err))
+	c.limits.note(method, err)
 	if err != nil {
 		_ = resp.Body.Close()
 		markStale(err, r.stale)

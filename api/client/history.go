@@ -32,13 +32,13 @@ func (c *Client) PreferChain(genesis chain.Hash) {
 // these, with [CodeRecovery]. Without arguments, it refuses all. A recovery has no signatures, so
 // a single operator can make one, and otherwise the client only warns. Call it before the first request.
 func (c *Client) TrustRecoveries(hashes ...chain.Hash) {
-	c.trusted = append([]chain.Hash{}, hashes...)
+	c.trusted = new(slices.Clone(hashes))
 }
 
 // checkTrust returns an error if TrustRecoveries refuses one of a node's recoveries.
 func (c *Client) checkTrust(recoveries []chain.Hash) error {
 	for _, hash := range recoveries {
-		if c.trusted != nil && !slices.Contains(c.trusted, hash) {
+		if c.trusted != nil && !slices.Contains(*c.trusted, hash) {
 			return lasting(CodeRecovery, "the node at %s has adopted %w, %s: use another node, or name this hash if the validators' operators have agreed on it",
 				c.base, failover.ErrUntrusted, hash)
 		}

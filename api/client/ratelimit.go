@@ -2,7 +2,7 @@ package client
 
 import (
 	"net/http"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,21 +12,22 @@ const lastingLimit = 3 * time.Second
 // rateLimits knows since when a proxy has answered nothing but 429. It keeps reads and writes apart,
 // because a proxy may pass the probes and refuse each submission.
 type rateLimits struct {
-	mu    sync.Mutex
-	since map[string]time.Time // by method; guarded by mu
+	reads, writes atomic.Pointer[time.Time] // nil unless the last such request was refused
 }
 
-// note takes the result of a request. away is nil if the node has answered.
-func (l *rateLimits) note(method string, away *awayError) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch _, isKnown := l.since[method]; {
-	case away == nil || away.status != http.StatusTooManyRequests:
-		delete(l.since, method)
-	case l.since == nil:
-		l.since = map[string]time.Time{method: time.Now()}
-	case !isKnown:
-		l.since[method] = time.Now()
+func (l *rateLimits) since(method string) *atomic.Pointer[time.Time] {
+	if method == http.MethodGet {
+		return &l.reads
+	}
+	return &l.writes
+}
+
+// note takes the result of a request.
+func (l *rateLimits) note(method string, err error) {
+	if isLimited(err) {
+		l.since(method).CompareAndSwap(nil, new(time.Now()))
+	} else {
+		l.since(method).Store(nil)
 	}
 }
 
@@ -35,10 +36,8 @@ func (l *rateLimits) haveLasted(r *http.Request) bool {
 	if r == nil {
 		return false
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	since, isLimited := l.since[r.Method]
-	return isLimited && time.Since(since) >= lastingLimit
+	since := l.since(r.Method).Load()
+	return since != nil && time.Since(*since) >= lastingLimit
 }
 
 // isLimited reports whether a proxy has kept a request from the node with status 429.
