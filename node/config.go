@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -93,6 +94,11 @@ type Config struct {
 	// long run, under chain.PairRules, whatever their size. The blocks of all validators count against it. 0 allows
 	// one full block or up to five smaller ones.
 	BlocksPerSlot uint64
+
+	// Pace is the time between two small pairs of blocks that this validator keeps in the long run, under
+	// chain.PairRules. Bursts, backlogs and orders do not wait for it. It is at most five slots, and 0 sets none. If
+	// BlocksPerSlot is slower, that decides.
+	Pace time.Duration
 
 	Agent     string // name and version, which peers see
 	APIURL    string // shown to other processes that try to use the data directory; "" is no API
@@ -182,6 +188,9 @@ func validate(cfg Config) (settings, error) {
 	}
 	if s.RecordRate != 0 && s.Params.Organisations == nil {
 		return s, fmt.Errorf("record-rate: chain %q has no organisations: remove the setting, and limit its growth with free-rate and min-fee", s.Params.ChainID)
+	}
+	if most := ledger.MaxPace(&s.Params); s.Pace < 0 || s.Pace > most {
+		return s, fmt.Errorf("pace: want at most %s, which is five slots of chain %q, got %s: validators would take a longer wait for censorship", most, s.Params.ChainID, s.Pace)
 	}
 	return s, s.checkMining()
 }

@@ -112,7 +112,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	}
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
 		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee, MaxBytes: defaults.PoolBytes(defaults.Memory())},
-		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,
+		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Pace: d.cfg.Pace, Observe: m.observeBlock,
 		OnStored: func(b *chain.Block) { d.blocks.Add(b, d.cfg.Now()) },
 	})
 	return err

@@ -41,6 +41,9 @@ type Config struct {
 	// under chain.PairRules, whatever their size. 0 allows one full block or up to five smaller ones, which is about as
 	// many bytes as under chain.SlotRules. Bursts of 1,000 full blocks are not limited.
 	BlocksPerSlot uint64
+	// Pace is the time between two small pairs that this node keeps in the long run, under chain.PairRules. Bursts of
+	// 1,000 pairs, backlogs and orders do not wait for it. It is at most MaxPace, and 0 sets none.
+	Pace time.Duration
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
 	Observe func(stage string, d time.Duration)
@@ -107,7 +110,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	l.future.ledger, l.templates.ledger = l, l
 	l.templates.pace.absent = map[chain.Address]bool{}
 	l.templates.pace.producers = chain.Validators{}
-	l.templates.pairs = pairs.New(&rules.Params, cfg.BlocksPerSlot)
+	l.templates.pairs = pairs.New(&rules.Params, cfg.BlocksPerSlot, min(max(cfg.Pace, 0), MaxPace(&rules.Params)))
 	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, cfg.RecordRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {

@@ -76,7 +76,6 @@ func (f *Finality) turnsKeptBy(b *chain.Block) (turns, bool) {
 		return turns{}, false
 	}
 	_, recovered := f.ledger.rules.Recoveries[b.Hash]
-	isOrder := func(t *chain.Transaction) bool { return t.To == chain.RegisterAddress }
 	return before, !recovered && !slices.ContainsFunc(b.Transactions, isOrder)
 }
 
@@ -125,9 +124,44 @@ func (t *templates) nextPairTurn(v chain.Validators, miner chain.Address, tip *c
 		}
 		pool.Includable = len(txs) > 0
 	}
-	turn, ok := t.pairs.Next(pairs.View{Me: miner, Validators: v, Tip: l.pairTip(tip), Pool: pool, Now: l.now(), Clock: now})
+	view := pairs.View{Me: miner, Validators: v, Tip: l.pairTip(tip), Pool: pool, Now: l.now(), Clock: now}
+	if t.pairs.IsPaced(&view) {
+		txs, err := t.includable(miner, tip, now, int(l.rules.Params.MaxBlockBytes))
+		if err != nil {
+			return pairs.Turn{}, false, err
+		}
+		if t.isUrgent(txs) {
+			t.pairs.Hurry(view.Now)
+		}
+	}
+	t.paced = t.pairs.IsPaced(&view)
+	turn, ok := t.pairs.Next(view)
 	return turn, ok, nil
 }
+
+// isUrgent reports whether a block with these transactions must not wait for the pace. What the pool holds beyond
+// them does not count, or records behind a gap or above the record rate would switch the pace off.
+func (t *templates) isUrgent(txs []*chain.Transaction) bool {
+	var bytes uint64
+	for _, tx := range txs {
+		bytes += uint64(len(tx.Raw()))
+	}
+	return t.isBacklog(bytes) || slices.ContainsFunc(txs, isOrder)
+}
+
+// endsPace reports whether a transaction that has just become ready may make a paced pair urgent. With mu held.
+func (t *templates) endsPace(tx *chain.Transaction) bool {
+	return t.paced && (isOrder(tx) || t.isBacklog(t.ledger.txs.pool.Bytes()))
+}
+
+func (t *templates) isBacklog(bytes uint64) bool {
+	return 2*bytes >= t.ledger.rules.Params.MaxBlockBytes
+}
+
+func isOrder(t *chain.Transaction) bool { return t.To == chain.RegisterAddress }
+
+// MaxPace returns the longest Config.Pace for a chain.
+func MaxPace(p *chain.Params) time.Duration { return pairs.MaxPaceSlots * p.BlockInterval() }
 
 // includable returns the transactions that a block on the tip could have at a time, in so many bytes. With mu held.
 func (t *templates) includable(miner chain.Address, tip *chain.Header, now uint64, space int) ([]*chain.Transaction, error) {

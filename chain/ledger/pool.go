@@ -156,8 +156,10 @@ func (p *Transactions) addOne(src chain.Source, t *chain.Transaction) (mempool.A
 	if err != nil {
 		return added, err
 	}
-	if p.ledger.templates.empty && !added.Waiting {
-		p.ledger.templates.stale.send()
+	templates := &p.ledger.templates
+	changesPlan := templates.empty || templates.endsPace(t) || slices.ContainsFunc(added.Unblocked, templates.endsPace)
+	if changesPlan && !added.Waiting {
+		templates.stale.send()
 	}
 	p.unblock(added.Unblocked)
 	return added, nil

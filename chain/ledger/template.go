@@ -28,6 +28,7 @@ type templates struct {
 	pace    pace          // under chain.SlotRules
 	pairs   *pairs.Policy // under chain.PairRules; guarded by ledger.mu
 	empty   bool          // the last template has no transactions; guarded by ledger.mu
+	paced   bool          // the last template waits for Config.Pace; guarded by ledger.mu
 }
 
 // Template returns a block on the tip for a miner to seal: every field but nonce, hash and

@@ -17,5 +17,12 @@ func steady() []suite {
 			row{what: "the same: wait for a receipt, median, ms", run: run, result: "p50-ms", noGoal: true, needs: disk},
 		)
 	}
-	return []suite{waits, costs}
+	const pace = "BenchmarkPace"
+	paced := suite{"./deploy/system", pace, "1x", []row{
+		{what: "--pace 1s at 20 records a second: pairs a second", run: pace, result: "pairs-per-s", max: 1.1, needs: disk},
+		{what: "the same: a record in the store after compaction, bytes", run: pace, result: "B-per-record", max: 340, needs: disk},
+		{what: "the same: wait for a receipt, median, ms", run: pace, result: "p50-ms", max: 700, needs: disk},
+		{what: "the same: a node writes to its disk before compactions, GB a day", run: pace, result: "written-GB-per-day", max: 4.5, needs: disk},
+	}}
+	return []suite{waits, costs, paced}
 }

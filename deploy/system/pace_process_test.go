@@ -2,8 +2,11 @@ package system_test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
+	"fmt"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -97,5 +100,67 @@ func requireNobodyAccused(t *testing.T, nodes ...*process) {
 				t.Fatalf("%s says that %s is missing: %s", p.name, v.Address, v.Missing)
 			}
 		}
+	}
+}
+
+// lastWithoutPace is the last release that has no --pace.
+const lastWithoutPace = "c6288a6"
+
+// TestPacedValidatorsShareALedgerWithAnEarlierRelease records steadily on a ledger whose history has used up the burst.
+// Three validators have a pace of one second, and the fourth runs a release that knows none.
+func TestPacedValidatorsShareALedgerWithAnEarlierRelease(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	old := releasedProgram(t, lastWithoutPace)
+	c := consortiumOf(t, "lp2pnode", 0)
+	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 1020, records: 1, every: 2 * time.Millisecond})
+	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
+	nodes := []*process{newProcess(t, "old", c.dataDir(t, history, c.validators[0]), "--genesis", c.genesis, "--listen", addrs[0])}
+	nodes[0].Program = []string{old}
+	for i := 1; i < len(addrs); i++ { // They download the history, and so count its pairs.
+		nodes = append(nodes, newProcess(t, organisationName(i), c.dataDir(t, "", c.validators[i]),
+			"--genesis", c.genesis, "--listen", addrs[i], "--bootstrap", strings.Join(addrs[:i], ","), "--pace=1s"))
+	}
+	apis := make([]atomic.Pointer[client.Client], len(nodes))
+	for i, p := range nodes {
+		p.run()
+		apis[i].Store(p.API)
+	}
+	const historyHeight = 2 * 1020
+	awaitFinal(t, historyHeight, nodes...)
+	for i, p := range nodes { // the keys of recordSteadily
+		request := c.rules.SignWriterRequest(organisationName(i), bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))
+		order := chain.Transaction{To: chain.RegisterAddress, Nonce: loadWriters / loadNodes, Data: chain.AddWriterOrder(request)}
+		if _, err := p.API.Submit(t.Context(), c.rules.Sign(order, c.administrators[i].private.Seed())); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	finish := recordSteadily(t, c.rules, apis)
+	const pairs = 30
+	awaitFinal(t, historyHeight+2*pairs, nodes...)
+	accepted := finish()
+	for _, p := range nodes {
+		p.requireFinalOnce(accepted)
+	}
+	requireNobodyAccused(t, nodes...)
+	requireNoPenalty(t, nodes...)
+	requireHonest(t, nodes...)
+
+	var paced, first, last uint64
+	for height := historyHeight; height <= historyHeight+2*pairs; height++ {
+		b, err := nodes[1].API.Block(t.Context(), fmt.Sprint(height))
+		if err != nil {
+			t.Fatal(err)
+		}
+		first = cmp.Or(first, b.Timestamp)
+		last = b.Timestamp
+		if b.TxCount > 0 && b.Miner != c.validators[0].address {
+			paced++
+		}
+	}
+	const exempt = 8 // pairs with the four orders, and after open tips
+	if seconds := (last - first) / 1000; paced > seconds+exempt {
+		t.Errorf("the validators with a pace have made %d of %d pairs in %d s of the chain's time", paced, pairs, seconds)
 	}
 }

@@ -25,6 +25,10 @@ type mixedLedger struct {
 
 // newMixedLedger lets the honest validators know only the faulty ones if dependent is set. change may be nil.
 func newMixedLedger(t *testing.T, mode rulesMode, validators int, seed uint64, dependent bool, change func(*Config)) mixedLedger {
+	return newPacedMixedLedger(t, mode, validators, seed, dependent, change, noPace)
+}
+
+func newPacedMixedLedger(t *testing.T, mode rulesMode, validators int, seed uint64, dependent bool, change func(*Config), paces paces) mixedLedger {
 	var l mixedLedger
 	honest := validators - (validators-1)/3
 	cfg := quickConfig(honest)
@@ -41,17 +45,19 @@ func newMixedLedger(t *testing.T, mode rulesMode, validators int, seed uint64, d
 		change(&cfg)
 	}
 	l.Sim = New(t, cfg)
-	for _, n := range l.Nodes {
+	for i, n := range l.Nodes {
 		l.Leave(n)
 		n.configure = func(c *node.Config) {
 			makeQuiet(c)
 			c.FreeRate = 1 << 24
+			c.Pace = paces.of(i)
 		}
 	}
 	l.Restart(l.Nodes...)
 	l.awaitMesh()
 	if mode == pairRules {
 		l.adopt(l.Nodes[0])
+		paces.spendBurst(l.Sim, slices.Concat(l.Nodes, l.members()))
 	}
 	l.awaitReceipt(l.Nodes[0], l.Record(0), 30*time.Second)
 	time.Sleep(8 * time.Second) // The faulty validators save up slots.
@@ -175,24 +181,26 @@ func TestCombinedFaultsCannotStopTheLedger(t *testing.T) {
 	for i := range tier.Size[uint64](3, 24, 100) { // Seeds 3 and 4 have seven validators, and take half a minute each.
 		seed := *firstCombination + i
 		mode, validators := []rulesMode{pairRules, slotRules, pairRules}[seed%3], []int{4, 4, 4, 7, 7}[seed%5]
-		t.Run(fmt.Sprint(seed, "/", mode, "/", validators), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				rng := rand.New(rand.NewPCG(seed, 76))
-				l := newMixedLedger(t, mode, validators, seed, rng.IntN(2) == 0, nil)
-				var all []func(context.Context)
-				for _, v := range l.faulty {
-					all = append(all, l.changing(v))
-				}
-				stop := l.misbehave(all...)
-				defer stop()
-				pause := pick(rng, []time.Duration{203 * milli, 730 * milli, 3100 * milli})
-				ids := l.requireService(time.Duration(tier.Size(20, 45, 90))*time.Second, pause, 10*time.Second)
-				stop()
-				l.awaitReceipt(l.Nodes[0], l.Record(0), 30*time.Second)
-				l.RequireOnce(ids)
-				l.requireHonestUnharmed()
-				l.CheckAll()
-			})
-		})
+		t.Run(fmt.Sprint(seed, "/", mode, "/", validators), func(t *testing.T) { testCombinedFaults(t, mode, validators, seed, noPace) })
 	}
+}
+
+func testCombinedFaults(t *testing.T, mode rulesMode, validators int, seed uint64, paces paces) {
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(seed, 76))
+		l := newPacedMixedLedger(t, mode, validators, seed, rng.IntN(2) == 0, nil, paces)
+		var all []func(context.Context)
+		for _, v := range l.faulty {
+			all = append(all, l.changing(v))
+		}
+		stop := l.misbehave(all...)
+		defer stop()
+		pause := pick(rng, []time.Duration{203 * milli, 730 * milli, 3100 * milli})
+		ids := l.requireService(time.Duration(tier.Size(20, 45, 90))*time.Second, pause, 10*time.Second)
+		stop()
+		l.awaitReceipt(l.Nodes[0], l.Record(0), 30*time.Second)
+		l.RequireOnce(ids)
+		l.requireHonestUnharmed()
+		l.CheckAll()
+	})
 }

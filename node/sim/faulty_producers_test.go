@@ -263,10 +263,14 @@ func (s *Sim) abuse(members []*Node, step func(cartel)) (stop func()) {
 	}
 }
 
-func (l faultyLedger) run(t *testing.T, fault producerFault, seed uint64, records int) {
+func (l faultyLedger) run(t *testing.T, fault producerFault, seed uint64, records int, paces paces) {
 	synctest.Test(t, func(t *testing.T) {
 		honest := len(l.powers) - l.faulty
-		s := newResting(t, pairRules, l.config(seed), func(i int, c *node.Config) { c.Mine = i < honest })
+		s := newResting(t, pairRules, l.config(seed), func(i int, c *node.Config) {
+			c.Mine = i < honest
+			c.Pace = paces.of(i)
+		})
+		paces.spendBurst(s, s.Nodes)
 		time.Sleep(8*time.Second + fault.rest) // The cartel saves up slots.
 		if fault.prepare != nil {
 			fault.prepare(cartel{s, s.Nodes[honest:], t.Context()})
@@ -306,7 +310,7 @@ func TestFaultyProducersCannotCensor(t *testing.T) {
 	for _, l := range ledgers[:tier.Size(1, 5, 6)] {
 		for _, fault := range faults[:tier.Size(3, len(faults), len(faults))] {
 			for seed := range tier.Size[uint64](1, 1, 3) {
-				t.Run(fmt.Sprint(l.name, "/", fault.name, "/", seed+1), func(t *testing.T) { l.run(t, fault, seed+1, tier.Size(50, 100, 200)) })
+				t.Run(fmt.Sprint(l.name, "/", fault.name, "/", seed+1), func(t *testing.T) { l.run(t, fault, seed+1, tier.Size(50, 100, 200), noPace) })
 			}
 		}
 	}
@@ -382,7 +386,7 @@ func TestFinalChainWinsOverALongerBranch(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	for _, fault := range producerFaults() {
 		if fault.name == "buries-a-record-under-late-pairs" {
-			faultyLedger{"1-of-4-in-five-regions", []uint64{1, 1, 1, 1}, 1, simnet.FiveRegions(), 8 * time.Second}.run(t, fault, 2, 1)
+			faultyLedger{"1-of-4-in-five-regions", []uint64{1, 1, 1, 1}, 1, simnet.FiveRegions(), 8 * time.Second}.run(t, fault, 2, 1, noPace)
 			return
 		}
 	}

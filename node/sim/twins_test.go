@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // twins is a ledger on which some keys run on two nodes each. Both nodes run the shipped code, and together they
@@ -26,7 +27,7 @@ type twins struct {
 const twinKeys = 5
 
 // newTwins gives each node a signer that takes signTime, unless that is 0.
-func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime time.Duration) *twins {
+func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime time.Duration, paces paces) *twins {
 	cfg := quickConfig(twinKeys - 1)
 	mode.qualify(&cfg)
 	cfg.Seed, cfg.Nodes, cfg.Log = seed, 0, slog.LevelError+1
@@ -34,8 +35,11 @@ func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime t
 	for i := range twinKeys + doubled {
 		s.Nodes = append(s.Nodes, must(newNode(s, i%twinKeys, s.addMachine(DSL50(i)))))
 	}
-	for _, n := range s.Nodes {
-		n.configure = makeQuiet
+	for i, n := range s.Nodes {
+		n.configure = func(c *node.Config) {
+			makeQuiet(c)
+			c.Pace = paces.of(i)
+		}
 		if signTime > 0 {
 			n.useDevice(signTime)
 		}
@@ -46,6 +50,7 @@ func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime t
 		s.start(s.Nodes[:twinKeys]...)
 		time.Sleep(12 * time.Second)
 		s.adopt(s.Nodes[0])
+		paces.spendBurst(s, s.Nodes[:twinKeys-1])
 	}
 	w.split()
 	s.start(slices.DeleteFunc(slices.Clone(s.Nodes), func(n *Node) bool { return n.Node != nil })...)
@@ -112,28 +117,28 @@ func (w *twins) play() (forked bool) {
 }
 
 func TestTwinsOfOneKeyCannotFork(t *testing.T) {
-	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), slotRules, 0)
+	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), slotRules, 0, noPace)
 }
 
 func TestTwinsCannotForkUnderRulesTwo(t *testing.T) {
 	for _, mode := range []rulesMode{adopting, pairRules}[:tier.Size(1, 2, 2)] {
-		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 10, 100), mode, 0) })
+		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 10, 100), mode, 0, noPace) })
 	}
 }
 
 func TestTwinsWithSlowSignersCannotFork(t *testing.T) {
 	for _, mode := range []rulesMode{pairRules, slotRules}[:tier.Size(1, 2, 2)] {
-		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 3, 50), mode, hsmDelay) })
+		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 3, 50), mode, hsmDelay, noPace) })
 	}
 }
 
-func testTwinsOfOneKey(t *testing.T, seeds uint64, mode rulesMode, signTime time.Duration) {
+func testTwinsOfOneKey(t *testing.T, seeds uint64, mode rulesMode, signTime time.Duration, paces paces) {
 	tier.Need(t, tier.Simulation)
 	handovers := 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTwins(t, seed, 1, mode, signTime)
+				w := newTwins(t, seed, 1, mode, signTime, paces)
 				if w.play() {
 					t.Fatal("two blocks of one height are final")
 				}
@@ -161,7 +166,7 @@ func TestTwinsOfTwoKeysFork(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	for seed := range uint64(20) {
 		forked := false
-		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2, slotRules, 0).play() })
+		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2, slotRules, 0, noPace).play() })
 		if forked {
 			return
 		}

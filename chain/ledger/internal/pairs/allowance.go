@@ -1,6 +1,10 @@
 package pairs
 
-import "github.com/lp2pnode/lp2pnode/chain"
+import (
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
 
 const (
 	// burst is how many full blocks the allowance saves up.
@@ -34,6 +38,12 @@ func byBytes(p *chain.Params) allowance {
 // byBlocks returns an allowance for so many blocks in each slot, whatever their size.
 func byBlocks(p *chain.Params, perSlot uint64) allowance {
 	token := max(1000*p.BlockIntervalMS/perSlot, 1)
+	return allowance{token: token, least: token, full: p.MaxBlockBytes}
+}
+
+// byPace returns an allowance for one block in each period, whatever its size.
+func byPace(p *chain.Params, pace time.Duration) allowance {
+	token := uint64(pace.Microseconds())
 	return allowance{token: token, least: token, full: p.MaxBlockBytes}
 }
 

@@ -89,7 +89,7 @@ func newFlood(slotMS uint64, blocksPerSlot ...uint64) *flood {
 	f := &flood{params: paramsWith(slotMS), policies: map[chain.Address]*Policy{}, pairs: map[chain.Address]uint64{}}
 	f.view = View{Validators: chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}, Tip: Tip{Header: &chain.Header{Height: 2, Timestamp: start}}}
 	for i, perSlot := range blocksPerSlot {
-		p := New(f.params, perSlot)
+		p := New(f.params, perSlot, 0)
 		p.allowance.due = 1000 * start
 		p.slowest.due = 1000 * start
 		f.policies[chain.Address("abcd"[i:i+1])] = p

@@ -27,6 +27,8 @@ const (
 	quorumSlots = 4
 	// overlookedSlots is how many slots a record may wait while blocks have room for it.
 	overlookedSlots = 6
+	// MaxPaceSlots limits the pace. Validators would take a longer wait for an attempt to leave records out.
+	MaxPaceSlots = overlookedSlots - 1
 	// maxShares limits how long a validator with very little power lets its records wait, in pairs of slots.
 	maxShares = 1000
 	// sparePairs is by how many pairs a third of the validators may be late with their blocks while there is a backlog.
@@ -84,6 +86,7 @@ type Policy struct {
 	params    *chain.Params
 	allowance allowance
 	slowest   allowance              // counts blocks, as an owner with an earlier release or on a small device may do
+	pace      allowance              // counts blocks, and delays only small pairs; its tokens are free without a pace
 	absent    map[chain.Address]bool // owners whose pair another validator has produced, until their next block
 
 	adopted     time.Time // when the tip became the tip
@@ -91,6 +94,7 @@ type Policy struct {
 	notarizedAt time.Time
 	lastCount   uint64    // transactions of the last block that had any
 	lastRecords time.Time // when that block joined the best chain
+	hurried     time.Time // since when the pair on the tip ignores the pace, or zero
 
 	me       chain.Address
 	wanted   time.Time // since when records have been includable without a break, or zero
@@ -103,10 +107,11 @@ type Policy struct {
 }
 
 // New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the
-// long run. With 0, that is one full block or several smaller ones.
-func New(params *chain.Params, blocksPerSlot uint64) *Policy {
+// long run. With 0, that is one full block or several smaller ones. pace is the lasting time between two small
+// pairs, of at most MaxPaceSlots, or 0. Where both apply, the slower one decides.
+func New(params *chain.Params, blocksPerSlot uint64, pace time.Duration) *Policy {
 	p := &Policy{
-		params: params, allowance: byBytes(params), slowest: byBlocks(params, max(blocksPerSlot, 1)),
+		params: params, allowance: byBytes(params), slowest: byBlocks(params, max(blocksPerSlot, 1)), pace: byPace(params, pace),
 		absent: map[chain.Address]bool{}, pending: map[chain.Address]uint64{}, served: map[chain.Address]bool{},
 	}
 	if blocksPerSlot > 0 {
@@ -122,12 +127,14 @@ func (p *Policy) Stored(h *chain.Header) { delete(p.absent, h.Miner) }
 // that is not known.
 func (p *Policy) Applied(h *chain.Header, bytes uint64, owner chain.Address, now time.Time) {
 	p.adopted = now
+	p.hurried = time.Time{}
 	if h.TxCount == 0 {
 		return
 	}
 	p.lastCount, p.lastRecords = h.TxCount, now
 	p.allowance.spend(h.Timestamp, bytes)
 	p.slowest.spend(h.Timestamp, bytes)
+	p.pace.spend(h.Timestamp, bytes)
 	if owner != "" && owner != h.Miner {
 		p.absent[owner] = true
 	}
@@ -238,7 +245,7 @@ func (p *Policy) ready(v *View) uint64 {
 	} else if p.notarized >= tip.Height {
 		ready = min(ready, v.past(p.notarizedAt))
 	}
-	ready = max(ready, p.allowedFrom(v, &p.allowance))
+	ready = max(ready, p.allowedFrom(v, &p.allowance), p.pacedFrom(v))
 	if v.Pool.Includable && !backlog {
 		ready = max(ready, v.past(p.lastRecords)+p.gathering())
 	}
@@ -252,6 +259,26 @@ func (p *Policy) allowedFrom(v *View, a *allowance) uint64 {
 		return 0
 	}
 	return min(a.next(), v.Tip.Timestamp+p.params.BlockIntervalMS)
+}
+
+// IsPaced reports whether the pace is holding the next pair back. While it does, the caller watches the pool, and calls
+// Hurry when the pair would have an order or half a block of records.
+func (p *Policy) IsPaced(v *View) bool { return p.pacedFrom(v) > v.Clock }
+
+// Hurry lets the next pair ignore the pace from now on.
+func (p *Policy) Hurry(now time.Time) { p.hurried = now }
+
+// pacedFrom returns from when on the pace lets the next pair begin, which is at most one period after the tip. The
+// records of an open tip have waited already, so the block that their receipts need is not delayed.
+func (p *Policy) pacedFrom(v *View) uint64 {
+	if p.pace.token == 0 || !v.Pool.Includable || v.Tip.IsOpen() {
+		return 0
+	}
+	from := min(p.pace.next(), v.Tip.Timestamp+p.pace.token/1000)
+	if !p.hurried.IsZero() { // The owner has not been late before that moment, so the patience of the others begins there.
+		from = min(from, v.past(p.hurried))
+	}
+	return from
 }
 
 // gathering returns for how many ms records gather after the last block that had any. Each pair costs every

@@ -21,7 +21,7 @@ type world struct {
 
 // newWorld lets the validator own the next pair or not.
 func newWorld(t *testing.T, owner bool) *world {
-	w := &world{Policy: New(&chain.Params{BlockIntervalMS: slot, Consensus: "authority", MaxBlockBytes: 1000}, 0), t: t}
+	w := &world{Policy: New(&chain.Params{BlockIntervalMS: slot, Consensus: "authority", MaxBlockBytes: 1000}, 0, 0), t: t}
 	w.view = View{Me: "a", Validators: chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}, Tip: Tip{Header: &chain.Header{Height: 2, Timestamp: start - 9000}}}
 	for (w.owner() == "a") != owner {
 		w.view.Tip.Height += 2
