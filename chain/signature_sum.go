@@ -2,88 +2,9 @@ package chain
 
 import (
 	"crypto/rand"
-	"crypto/sha512"
-	"io"
 
-	"github.com/oasisprotocol/curve25519-voi/curve"
-	"github.com/oasisprotocol/curve25519-voi/curve/scalar"
+	"github.com/lp2pnode/lp2pnode/internal/sigsum"
 )
-
-// A signature (R, s) by the key A is valid if 8(R + kA − sB) = 0, where k is the hash of R, A and
-// the message (protocol §5). Many are checked at once by adding these equations, each times a random
-// number z of 128 bits. The library multiplies A once for each signature. signatureSum does so once
-// for each sender, which halves the time if a sender has many.
-
-// signatureSum is the sum of such equations. It only ever accepts: if it does not come out as 0, the
-// library decides.
-type signatureSum struct {
-	points  []curve.EdwardsPoint // each R, and each sender's A
-	factors []scalar.Scalar      // of points
-	base    scalar.Scalar        // the sum of all zs
-	senders map[Address]summedKey
-	random  []byte // for the zs that are still to come
-	hashed  []byte // to be reused
-}
-
-type summedKey struct {
-	key []byte
-	at  int // in points
-}
-
-const randomFactorBytes = 16
-
-// newSignatureSum returns an empty sum with space for so many signatures and senders. Nobody may be able to
-// predict random, and it must never fail, like rand.Reader.
-func newSignatureSum(signatures, senders int, random io.Reader) *signatureSum {
-	s := &signatureSum{
-		points: make([]curve.EdwardsPoint, 0, signatures+senders+1), factors: make([]scalar.Scalar, 0, signatures+senders+1),
-		senders: make(map[Address]summedKey, senders), random: make([]byte, signatures*randomFactorBytes),
-	}
-	_, _ = io.ReadFull(random, s.random)
-	return s
-}
-
-// add adds the equation of a signature. If it returns false, the signature is invalid and the sum useless.
-func (s *signatureSum) add(from Address, signature *Signature, message []byte) bool {
-	sender, known := s.senders[from]
-	if !known {
-		key, err := from.Key()
-		if sender = (summedKey{key, len(s.points)}); err != nil || !s.addPoint(key, scalar.Scalar{}) {
-			return false
-		}
-		s.senders[from] = sender
-	}
-	var z, k, response scalar.Scalar
-	var wide [scalar.ScalarSize]byte
-	s.random = s.random[copy(wide[:randomFactorBytes], s.random):]
-	s.hashed = append(append(append(s.hashed[:0], signature[:32]...), sender.key...), message...)
-	hash := sha512.Sum512(s.hashed)
-	_, _ = z.SetBits(wide[:])              // the size is right
-	_, _ = k.SetBytesModOrderWide(hash[:]) // likewise
-	if _, err := response.SetCanonicalBytes(signature[32:]); err != nil {
-		return false
-	}
-	s.base.Add(&s.base, response.Mul(&response, &z))
-	s.factors[sender.at].Add(&s.factors[sender.at], k.Mul(&k, &z))
-	return s.addPoint(signature[:32], z)
-}
-
-func (s *signatureSum) addPoint(compressed []byte, factor scalar.Scalar) bool {
-	y := curve.CompressedEdwardsY(compressed)
-	s.points, s.factors = append(s.points, curve.EdwardsPoint{}), append(s.factors, factor)
-	_, err := s.points[len(s.points)-1].SetCompressedY(&y)
-	return err == nil
-}
-
-// isZero reports whether all signatures are valid. Call it once.
-func (s *signatureSum) isZero() bool {
-	s.points, s.factors = append(s.points, *curve.ED25519_BASEPOINT_POINT), append(s.factors, *s.base.Neg(&s.base))
-	points, factors := make([]*curve.EdwardsPoint, len(s.points)), make([]*scalar.Scalar, len(s.points))
-	for i := range points {
-		points[i], factors[i] = &s.points[i], &s.factors[i]
-	}
-	return new(curve.EdwardsPoint).MultiscalarMulVartime(factors, points).IsSmallOrder()
-}
 
 // validBySender reports whether the transactions have at most half as many senders, and valid signatures.
 func (r *Rules) validBySender(txs []*Transaction) bool {
@@ -93,12 +14,12 @@ func (r *Rules) validBySender(txs []*Transaction) bool {
 			return false
 		}
 	}
-	sum := newSignatureSum(len(txs), len(senders), rand.Reader)
+	sum := sigsum.New[Address](len(txs), len(senders), rand.Reader)
 	var signed []byte
 	for _, t := range txs {
-		if signed = t.appendJSON(signed[:0], &r.genesis.Hash); !sum.add(t.From, &t.Signature, signed) {
+		if signed = t.appendJSON(signed[:0], &r.genesis.Hash); !sum.Add(t.From, (*[64]byte)(&t.Signature), signed) {
 			return false
 		}
 	}
-	return sum.isZero()
+	return sum.IsZero()
 }

@@ -14,6 +14,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
+
+	"github.com/lp2pnode/lp2pnode/internal/sigsum"
 )
 
 // vectorFile decodes one of the vector files of the curve's module.
@@ -89,12 +91,12 @@ func verdicts(t *testing.T, key, message, signature []byte) map[string]bool {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sum := newSignatureSum(copies+1, 2, rand.Reader)
-		valid := sum.add(AddressOf(public), (*Signature)(ed25519.Sign(private, message)), message)
+		sum := sigsum.New[Address](copies+1, 2, rand.Reader)
+		valid := sum.Add(AddressOf(public), (*[64]byte)(ed25519.Sign(private, message)), message)
 		for range copies {
-			valid = valid && sum.add(tx.From, &tx.Signature, message)
+			valid = valid && sum.Add(tx.From, (*[64]byte)(&tx.Signature), message)
 		}
-		all[fmt.Sprintf("%d times in a sum by sender", copies)] = valid && sum.isZero()
+		all[fmt.Sprintf("%d times in a sum by sender", copies)] = valid && sum.IsZero()
 	}
 	single("single", cold)
 	validate("in a batch alone", cold, 0)

@@ -168,8 +168,11 @@ func (n *Network) addFetched(id peer.ID, blocks []*chain.Block) error {
 
 // FetchHeaders calls visit for each header of a peer's best chain, from the child of a block of the
 // locator up to another block. If it returns nil, all of them lead to that block.
+//
+// It checks hashes and proofs of work, but not the signatures of validators. The hashes do not cover those, so they say
+// nothing about the chain that leads to the block, and they are checked when the blocks are fetched.
 func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error {
-	return n.walkHeaders(ctx, id, locator, to, n.rules.DecodeHeader, visit)
+	return n.walkHeaders(ctx, id, locator, to, n.unsigned.DecodeHeader, visit)
 }
 
 // walkHeaders is FetchHeaders with another decoder, which has to check each header's hash.

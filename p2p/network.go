@@ -26,6 +26,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -104,6 +105,7 @@ type Network struct {
 	poolIDs    *cachedIDs
 	cfg        Config
 	rules      *chain.Rules
+	unsigned   *chain.Rules // decode headers without checking their signatures
 	log        *slog.Logger
 	reputation *reputation.Tracker
 
@@ -155,6 +157,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		host: h, ledger: l, pool: pool, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,
 		panics:  rate.Sometimes{First: 3, Interval: time.Minute},
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{}, branchTurns: newBranchTurns(),
+		unsigned: sigbatch.Unsigned(cfg.Rules),
 	}
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
 	n.outdated.n = n

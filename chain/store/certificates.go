@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 )
 
 // The store keeps the first certificate after each block with transactions, so that a receipt
@@ -148,41 +149,78 @@ func (v view) deepestRecord(last *chain.Handover, block chain.Cursor) (deepest u
 	return deepest, nil
 }
 
-// checkCertificate checks a certificate that is no handover against the best chain and the validators
-// of its decision. The error matches chain.ErrInvalid, or is one of the disk.
-func (v view) checkCertificate(c *chain.Certificate) error {
+// votersOf checks a certificate that is no handover against the best chain, and returns the validators of its decision.
+// The error matches chain.ErrInvalid, or is one of the disk.
+func (v view) votersOf(c *chain.Certificate) (chain.Validators, error) {
 	from, err := v.proofStart(c.Seq)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if on, err := v.onBestChain(chain.Cursor{Height: c.Height, Hash: c.Block}); err != nil || !on {
-		return cmp.Or[error](err, chain.Invalid(chain.RuleProof, "a block of the best chain", c.Block))
+		return nil, cmp.Or[error](err, chain.Invalid(chain.RuleProof, "a block of the best chain", c.Block))
 	}
 	if c.Next != from.Validators.Hash() {
-		return chain.Invalid(chain.RuleProof, "the same validators after the block", c.Next)
+		return nil, chain.Invalid(chain.RuleProof, "the same validators after the block", c.Next)
 	}
-	return c.Verify(v.rules.Genesis().Hash, from.Validators)
+	return from.Validators, nil
+}
+
+// checkCertificates checks certificates that are no handovers, each with the validators of its own decision. It
+// returns the first one that fails, with an error like that of votersOf.
+func (v view) checkCertificates(certificates []*chain.Certificate) (*chain.Certificate, error) {
+	var decisions []sigbatch.Decision
+	var err error
+	for _, c := range certificates {
+		var voters chain.Validators
+		if voters, err = v.votersOf(c); err != nil {
+			break
+		}
+		decisions = append(decisions, sigbatch.Decision{Certificate: c, Voters: voters})
+	}
+	valid, signatureErr := sigbatch.CheckDecisions(v.rules.Genesis().Hash, decisions)
+	if valid == len(certificates) {
+		return nil, nil
+	}
+	return certificates[valid], cmp.Or(signatureErr, err)
 }
 
 // verifyCertificatesFrom checks the kept certificates from a seq on, until their signatures have used up
 // a budget. It returns the seq at which to continue, and what is left of the budget.
 func (v view) verifyCertificatesFrom(ctx context.Context, seq uint64, budget int) (next uint64, left int, err error) {
-	for r, err := range v.rows(certificateKey(seq), []byte{finalityRow, 'k' + 1}, false) {
+	for budget > 0 {
+		certificates, signatures, err := v.nextCertificates(seq, min(budget, sigbatch.Size))
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return 0, 0, err
 		}
+		if len(certificates) == 0 {
+			return seq, budget, nil
+		}
+		if bad, err := v.checkCertificates(certificates); err != nil {
+			return 0, 0, cmp.Or(onlyDamage(err), damaged(certificateKey(bad.Seq), "%v", err))
+		}
+		seq = certificates[len(certificates)-1].Seq + 1
+		budget -= signatures
+	}
+	return seq, 0, nil
+}
+
+// nextCertificates returns the kept certificates from a seq on until they have enough signatures, and the number of those.
+func (v view) nextCertificates(seq uint64, enough int) (certificates []*chain.Certificate, signatures int, err error) {
+	for r, err := range v.rows(certificateKey(seq), []byte{finalityRow, 'k' + 1}, false) {
+		if err != nil {
+			return nil, 0, err
+		}
 		d, err := decodeKept(r.key, r.value)
 		if err != nil {
-			return 0, 0, err
+			return nil, 0, err
 		}
-		if err := v.checkCertificate(d.Certificate); err != nil {
-			return 0, 0, cmp.Or(onlyDamage(err), damaged(r.key, "%v", err))
-		}
-		if seq, budget = d.Certificate.Seq+1, budget-len(d.Certificate.Signatures); budget <= 0 {
-			return seq, 0, nil
+		certificates = append(certificates, d.Certificate)
+		signatures += len(d.Certificate.Signatures)
+		if signatures >= enough {
+			break
 		}
 	}
-	return seq, budget, nil
+	return certificates, signatures, nil
 }
 
 // verifyCertificates checks the kept certificates from a seq on, and the gaps. It returns the number of

@@ -90,14 +90,16 @@ func (v view) mergeGap(g Gap, certificates []*chain.Certificate) (list []chain.H
 		list, seq = append(list, next[0]), next[0].After().Seq
 		known[seq] = true
 	}
+	var added []*chain.Certificate
 	for _, c := range certificates {
 		if c.Seq <= g.After || c.Seq >= g.Before || known[c.Seq] {
 			continue
 		}
-		if err := v.checkCertificate(c); err != nil {
-			return nil, fmt.Errorf("decision %d: %w", c.Seq, err)
-		}
+		added = append(added, c)
 		list, known[c.Seq] = append(list, chain.Handover{Certificate: c}), true
+	}
+	if bad, err := v.checkCertificates(added); err != nil {
+		return nil, fmt.Errorf("decision %d: %w", bad.Seq, err)
 	}
 	slices.SortFunc(list, bySeq)
 	return list, nil

@@ -57,6 +57,23 @@ func TestNodeFitsIn128MB(t *testing.T) {
 	}
 }
 
+// TestNewMemberFitsIn128MB joins a ledger of four validators whose records have each come alone, with a trusted block.
+func TestNewMemberFitsIn128MB(t *testing.T) {
+	tier.Need(t, tier.Memory)
+	tier.Need(t, tier.Long)
+	const pairs = 5000
+	c := consortiumOf(t, "lp2pnode", 0)
+	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: pairs, records: 1, every: time.Second})
+	source := newProcess(t, "source", history, "--genesis", c.genesis)
+	source.run()
+	fresh := startSmall(t, t.TempDir(), joinFlags(c, source)...)
+	fresh.await("all certificates", func() bool {
+		fresh.requireAlive()
+		return fresh.hasDecision(pairs - 1)
+	})
+	fresh.logPeaks()
+}
+
 // recordChain is the chain of a sole validator: blocks that are full of records
 // of 24 kB, then blocks with one record each that fills them.
 type recordChain struct {

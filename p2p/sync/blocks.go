@@ -302,8 +302,9 @@ func (s *Syncer) fetchAnswer(ctx context.Context, p Peer, hashes []chain.Hash) (
 // is bad, it checks block by block to find it.
 func (s *Syncer) checkGroup(g *blockGroup) (err error) {
 	var all []*chain.Transaction
+	var headers []*chain.Header
 	for i, line := range g.lines {
-		b, decodeErr := s.cfg.Rules.DecodeBlock(line)
+		b, decodeErr := s.seals.Unsigned.DecodeBlock(line)
 		if decodeErr != nil {
 			err = reputation.Errorf(reputation.ReasonBadBlocks, "decode block: %w", reputation.DecodeError(line, decodeErr))
 			break
@@ -313,6 +314,11 @@ func (s *Syncer) checkGroup(g *blockGroup) (err error) {
 			break
 		}
 		g.blocks, all = append(g.blocks, b), append(all, b.Transactions...)
+		headers = append(headers, &b.Header)
+	}
+	if valid, sealErr := s.seals.Check(headers); sealErr != nil {
+		g.blocks = g.blocks[:valid]
+		err = reputation.Errorf(reputation.ReasonBadBlocks, "decode block: %w", sealErr)
 	}
 	if s.cfg.Rules.VerifyTransactions(all) == nil {
 		return err

@@ -1,6 +1,7 @@
 package sync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -197,15 +199,7 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 				locator = slices.Delete(locator, MaxLocator-1, len(locator)-1)
 			}
 		}
-		count := 0
-		err := s.net.AskHeaders(ctx, h.peer, locator, func(line []byte) error {
-			header, err := s.cfg.Rules.DecodeHeader(line)
-			if err != nil {
-				return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", reputation.DecodeError(line, err))
-			}
-			count++
-			return s.checkHeader(h, &header, count == 1)
-		})
+		count, err := s.askHeaders(ctx, h, locator)
 		if err != nil {
 			return err
 		}
@@ -216,6 +210,40 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		return s.checkClaim(ctx, h)
 	}
 	return nil
+}
+
+// askHeaders checks the headers of one answer, and returns their number. Signed headers wait until there are enough
+// to check their signatures together. Those before an error still count, so a broken stream loses none.
+func (s *Syncer) askHeaders(ctx context.Context, h *headerSync, locator []chain.Hash) (count int, err error) {
+	var waiting []*chain.Header
+	checkWaiting := func() error {
+		headers := waiting
+		waiting = nil
+		valid, sealErr := s.seals.Check(headers)
+		for _, header := range headers[:valid] {
+			count++
+			if err := s.checkHeader(h, header, count == 1); err != nil {
+				return err
+			}
+		}
+		if sealErr != nil {
+			return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", sealErr)
+		}
+		return nil
+	}
+	err = s.net.AskHeaders(ctx, h.peer, locator, func(line []byte) error {
+		header, err := s.seals.Unsigned.DecodeHeader(line)
+		if err != nil {
+			return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", reputation.DecodeError(line, err))
+		}
+		waiting = append(waiting, &header)
+		if s.cfg.Rules.Params.ByTurns() && len(waiting) < sigbatch.Size {
+			return nil
+		}
+		return checkWaiting()
+	})
+	err = cmp.Or(checkWaiting(), err)
+	return count, err
 }
 
 // checkClaim handles a peer whose headers ended without more work than this node's chain.

@@ -24,6 +24,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -118,6 +119,7 @@ type Syncer struct {
 	net    Network
 	cfg    Config
 	log    *slog.Logger
+	seals  *sigbatch.Seals
 
 	headers  map[peer.ID]*headerSync // owned by Run
 	rotation rotation                // owned by Run, and by the fetch for which it waits
@@ -141,6 +143,7 @@ func New(l Ledger, pool Pool, net Network, cfg Config) *Syncer {
 	return &Syncer{
 		ledger: l, pool: pool, net: net, cfg: cfg, log: cfg.Logger, started: cfg.Now(),
 		headers: map[peer.ID]*headerSync{}, pulls: make(chan struct{}, maxPulls), lacking: lacking,
+		seals: sigbatch.NewSeals(cfg.Rules, 2*MaxHeaders), // Blocks are fetched for one answer with headers at a time.
 	}
 }
 

@@ -3,7 +3,6 @@ package finalizer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -24,6 +23,8 @@ const maxTrustStall = 30
 type trust struct {
 	pending atomic.Bool             // the block is not final here yet
 	source  atomic.Pointer[peer.ID] // whose decisions are being followed meanwhile, or nil
+
+	searches trustSearches
 
 	tip     chain.Hash // at the last tick; owned by pollPeers
 	stalled int        // ticks since it changed; owned by pollPeers
@@ -87,25 +88,6 @@ func (f *Finalizer) trySource(ctx context.Context, id peer.ID) error {
 	f.trust.source.Store(&id)
 	f.net.RefreshStatuses() // wakes sync
 	return nil
-}
-
-// findTrusted reads a peer's headers from a block up to that of the last decision.
-func (f *Finalizer) findTrusted(ctx context.Context, id peer.ID, from chain.Hash, decisions []chain.Handover) (trusted chain.Cursor, err error) {
-	if len(decisions) == 0 {
-		return trusted, errors.New("it has no later final block")
-	}
-	err = f.net.FetchHeaders(ctx, id, []chain.Hash{from}, decisions[len(decisions)-1].Block(), func(h *chain.Header) {
-		if h.Hash == f.cfg.Trust {
-			trusted = h.Cursor()
-		}
-		if len(decisions) > 0 && decisions[0].Block() == h.Cursor() {
-			decisions = decisions[1:]
-		}
-	})
-	if err == nil && (trusted.Height == 0 || len(decisions) > 0) {
-		err = errors.New("its final blocks and the trusted block are not of one chain")
-	}
-	return trusted, err
 }
 
 // dropStalledSource forgets a source and its decisions if its blocks do not arrive.

@@ -1,0 +1,61 @@
+package system_test
+
+import (
+	"fmt"
+	"os/exec"
+	"testing"
+	"time"
+)
+
+// BenchmarkLoneRecords compares the processor time for joining and verifying a ledger of four validators, in which each
+// record has a pair of blocks and a certificate of its own, with that of the last release that checks signatures
+// one by one. The new node has a trusted block, as after an invitation, and is done when it has all certificates.
+func BenchmarkLoneRecords(b *testing.B) {
+	const pairs = 10_000
+	release := programOfRelease(b, "c6288a6")
+	c := newConsortium(b, 0)
+	history := c.withHistory(b, b.TempDir(), pastLoad{pairs: pairs, records: 1, every: time.Second})
+	compare := func(b *testing.B, measure func(program string) time.Duration) {
+		all := figures{}
+		for b.Loop() {
+			before, now := measure(release), measure(c.program)
+			all.add("release-cpu-µs", float64(before.Microseconds())/pairs)
+			all.add("cpu-µs", float64(now.Microseconds())/pairs)
+			all.add("of-release", float64(now)/float64(before))
+		}
+		all.report(b)
+	}
+	b.Run("verify", func(b *testing.B) {
+		compare(b, func(program string) time.Duration {
+			verify := exec.CommandContext(b.Context(), program, "chain", "verify", "--data-dir", history)
+			if out, err := verify.CombinedOutput(); err != nil {
+				b.Fatalf("%v: %s", err, out)
+			}
+			return verify.ProcessState.UserTime() + verify.ProcessState.SystemTime()
+		})
+	})
+	b.Run("join", func(b *testing.B) {
+		source := newProcess(b, "source", c.dataDir(b, history, c.validators[0]), "--genesis", c.genesis, "--mine=false")
+		source.run()
+		compare(b, func(program string) time.Duration {
+			fresh := newProcess(b, "fresh", b.TempDir(), joinFlags(c, source)...)
+			fresh.Program = []string{program}
+			fresh.run()
+			defer fresh.Stop()
+			fresh.await("all certificates", func() bool { return fresh.hasDecision(pairs - 1) })
+			return processorTime(b, fresh)
+		})
+	})
+}
+
+// joinFlags returns the flags of a node that trusts the last final block of another.
+func joinFlags(c *consortium, source *process) []string {
+	return []string{"--genesis", c.genesis, "--bootstrap", source.Addr(), "--trust", source.Status().Final.Hash.String()}
+}
+
+// hasDecision reports whether a node has the certificate of a decision. A new node gets the last one first, and then
+// all others in their order.
+func (p *process) hasDecision(seq uint64) bool {
+	var list []struct{ Certificate struct{ Seq uint64 } }
+	return p.get(fmt.Sprint("/v1/decisions?limit=1&from=", seq), &list) == nil && len(list) > 0 && list[0].Certificate.Seq == seq
+}
