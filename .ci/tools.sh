@@ -52,6 +52,7 @@ tools_for_tiers() {
 	need rpm
 	need nginx
 	need jq
+	need restic
 	need sqlite3
 	need spin
 	need ssh-agent openssh-client

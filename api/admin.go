@@ -259,6 +259,9 @@ func (h adminHandlers) backup(_ context.Context, in *input[client.BackupRequest]
 	if in.Body.Quick {
 		write = h.node.QuickBackup
 	}
+	if in.Body.Snapshot {
+		write = h.node.Snapshot
+	}
 	return h.runTask("backup", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
 		b, err := write(ctx, filepath.Clean(in.Body.Dir), progress)
 		return &client.TaskProgress{Backup: (*client.Backup)(b)}, err

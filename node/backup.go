@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -47,6 +48,7 @@ type backupManifest struct {
 	*Backup
 	MembersOnly bool   `json:"members_only,omitzero"` // the backup is not whole without memberFile
 	Maker       string `json:"maker,omitzero"`        // the makerTag, if the node that made it had a key
+	Snapshot    bool   `json:"snapshot,omitzero"`     // it was made with links to the tables of a store
 	backupChecksums
 }
 
@@ -66,11 +68,18 @@ func isSystemFile(name string) bool {
 	}, name)
 }
 
+// areRemains reports whether the names in a directory are none, or only those that a killed backup leaves. The store
+// removes them once it has the lock of the directory, so it leaves a running backup alone.
+func areRemains(names []string) bool {
+	isOther := func(name string) bool { return name != "LOCK" && !strings.HasPrefix(name, "chain.tmp-") }
+	return len(names) == 0 || slices.Contains(names, "LOCK") && !slices.ContainsFunc(names, isOther)
+}
+
 // Progress gets how much of a total is done.
 type Progress func(done, total uint64)
 
-// Backup writes a copy of the chain to dir, which must not exist or be empty, and verifies
-// it. The chain can be used meanwhile. After an error nothing is left of the copy. It
+// Backup writes a copy of the chain to dir, which must not exist, be empty, or hold only what a killed call has
+// left, and verifies it. The chain can be used meanwhile. After an error nothing is left of the copy. It
 // returns ErrIncomplete, ErrBusy or ErrBackupDir if it cannot start.
 func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
 	return d.backup(ctx, dir, backupJob{incomplete: d.Incomplete, progress: progress})
@@ -87,6 +96,7 @@ type backupJob struct {
 	incomplete func() error
 	progress   Progress
 	quick      bool
+	snapshot   bool
 }
 
 func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Backup, error) {
@@ -96,6 +106,9 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 	write, source := d.store.Backup, d.store.Unverified()
 	if job.quick {
 		write = d.store.QuickBackup
+	}
+	if job.snapshot {
+		write = d.store.LinkedBackup
 	}
 	if job.quick && source != nil && source.Fault != "" {
 		return nil, fmt.Errorf("the store is a quick copy that has failed its verification: %s; make the backup on another node", source.Fault)
@@ -111,7 +124,7 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 	switch names, err := cfg.FS.List(dir); {
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
-	case len(slices.DeleteFunc(names, isSystemFile)) > 0:
+	case !areRemains(slices.DeleteFunc(names, isSystemFile)):
 		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
 	}
 	tip, err := write(ctx, dir, job.progress)
@@ -122,7 +135,7 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
 	b.Made, b.Quick = b.Time, job.quick
 	if err == nil {
-		err = d.finishBackup(dir, b, d.tagBackup(b, source))
+		err = d.finishBackup(dir, backupManifest{Backup: b, Maker: d.tagBackup(b, source), Snapshot: job.snapshot})
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), removeBackup(cfg.FS, dir))
@@ -133,9 +146,9 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 
 // finishBackup writes the files beside the chain. The genesis file is last, so that Restore
 // refuses a backup that was interrupted.
-func (d *Directory) finishBackup(dir string, b *Backup, maker string) error {
+func (d *Directory) finishBackup(dir string, manifest backupManifest) (err error) {
 	fs := d.cfg.FS
-	membersOnly, err := copyMembers(fs, d.cfg.dir, dir, b.Genesis)
+	manifest.MembersOnly, err = copyMembers(fs, d.cfg.dir, dir, manifest.Genesis)
 	if err != nil {
 		return err
 	}
@@ -148,7 +161,8 @@ func (d *Directory) finishBackup(dir string, b *Backup, maker string) error {
 		return err
 	}
 	sums[GenesisFile] = checksumOf(genesisText(d.cfg.rules))
-	if err := writeManifest(fs, dir, backupManifest{b, membersOnly, maker, backupChecksums{Files: sums}}); err != nil {
+	manifest.Files = sums
+	if err := writeManifest(fs, dir, manifest); err != nil {
 		return err
 	}
 	return writeGenesis(fs, dir, d.cfg.rules)
@@ -208,16 +222,19 @@ func newBackup(rules *chain.Rules, tip chain.State) *Backup {
 // the member list, and keeps a node's own files, such as its key and its votes. It returns an
 // error if dir has a chain or is in use.
 func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (b *Backup, err error) {
-	return restore(ctx, fs, backup, dir, false, progress)
+	return restore(ctx, fs, backup, dir, store.Restore, false, progress)
 }
 
 // QuickRestore is like Restore, but checks only all checksums and the last final block. The node verifies the
 // rest in the background. Until then, a validator votes only if the node with its key has made the backup.
 func QuickRestore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (*Backup, error) {
-	return restore(ctx, fs, backup, dir, true, progress)
+	return restore(ctx, fs, backup, dir, store.QuickRestore, true, progress)
 }
 
-func restore(ctx context.Context, fs vfs.FS, backup, dir string, quick bool, progress Progress) (b *Backup, err error) {
+// restoreFunc puts the chain of a backup into a locked data directory.
+type restoreFunc func(ctx context.Context, lock *store.Lock, from string, rules *chain.Rules, progress func(done, total uint64)) (chain.State, error)
+
+func restore(ctx context.Context, fs vfs.FS, backup, dir string, write restoreFunc, quick bool, progress Progress) (b *Backup, err error) {
 	params, err := ReadGenesis(fs, backup)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a directory that lp2pnode backup wrote: %w", backup, err)
@@ -253,9 +270,8 @@ func restore(ctx context.Context, fs vfs.FS, backup, dir string, quick bool, pro
 	if err == nil {
 		err = removeCatchUpNote(fs, dir) // it is about the chain that was there before
 	}
-	write := store.Restore
 	if err == nil && quick {
-		write, err = store.QuickRestore, copyManifest(fs, backup, dir)
+		err = copyManifest(fs, backup, dir)
 	}
 	var tip chain.State
 	if err == nil {

@@ -126,6 +126,9 @@ func (n *Node) storeFacts() health.Store {
 		Dir: n.cfg.path("chain"), Damage: textOf(n.store.Damage()), Unreadable: textOf(unreadable),
 		Repair: n.repairs.progress(), Verification: n.verifier.progress(),
 	}
+	if s.Damage != "" {
+		s.Restore = n.repairs.restoreFacts()
+	}
 	if aside := n.repairs.aside.Load(); aside != nil {
 		s.AsideDir = aside.Dir
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // The pause between two attempts of a repair doubles.
@@ -33,13 +35,19 @@ type repairs struct {
 	mu            sync.Mutex
 	height, total uint64 // of the attempt under way; guarded by mu
 	failure       error  // of the last attempt, or nil; guarded by mu
+
+	began   time.Time  // of the attempt under way; guarded by mu
+	damaged chain.Head // of the chain when the damage was found; guarded by mu
 }
 
 // run repairs all damage until ctx ends.
 func (r *repairs) run(ctx context.Context) error {
 	n := r.node
 	for n.store.Watch(ctx, func() bool { return n.Disk().Paused != "" }) != nil {
-		began := time.Now()
+		began, tip := time.Now(), n.ledger.Tip()
+		r.mu.Lock()
+		r.damaged = tip.Head()
+		r.mu.Unlock()
 		for pause := firstRepairPause; !r.attempt(ctx); pause = min(2*pause, lastRepairPause) {
 			if !r.awaitChance(ctx, pause) {
 				return nil
@@ -54,8 +62,10 @@ func (r *repairs) run(ctx context.Context) error {
 // attempt reports whether the store is whole again.
 func (r *repairs) attempt(ctx context.Context) bool {
 	n := r.node
-	minFree := n.Disk().MinFree
-	err := n.store.Repair(ctx, repairPeers{n}, minFree+minFree/4, func(height, total uint64) {
+	r.mu.Lock()
+	r.began = time.Now()
+	r.mu.Unlock()
+	err := n.store.Repair(ctx, repairPeers{n}, r.reserve(), func(height, total uint64) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.height, r.total = height, total
@@ -67,6 +77,32 @@ func (r *repairs) attempt(ctx context.Context) bool {
 		n.log.Error("cannot repair the store yet", "error", err, "hint", health.RepairFix(n.cfg.path("chain")))
 	}
 	return err == nil
+}
+
+// reserve returns the bytes that have to stay free beside the second copy.
+func (r *repairs) reserve() uint64 {
+	minFree := r.node.Disk().MinFree
+	return minFree + minFree/4
+}
+
+// restoreFacts says how a restore compares with the repair.
+func (r *repairs) restoreFacts() (facts health.Restore) {
+	n := r.node
+	disk, peers := n.Disk(), n.net.Peers()
+	if m, ok := n.store.Metrics(); ok && !disk.Unknown {
+		facts.LacksSpace = m.Table.Local.LiveSize+m.WAL.Size+r.reserve() > disk.Free
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if took := time.Since(r.began); r.height > 0 && took > time.Minute {
+		const century = 100 * 365 * 24 * float64(time.Hour)
+		facts.Remaining = time.Duration(min(float64(took)*float64(r.total-r.height)/float64(r.height), century))
+	}
+	facts.HasPeer = slices.ContainsFunc(peers, func(p p2p.Peer) bool {
+		isConnected := p.Handshaked && p.DisconnectedAt.IsZero()
+		return isConnected && r.damaged != chain.Head{} && !r.damaged.Better(p.Head)
+	})
+	return facts
 }
 
 // awaitChance waits for a peer if the last attempt had none, and else for a pause. It returns false if ctx ends.

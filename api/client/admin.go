@@ -199,6 +199,8 @@ func (e *TaskError) Error() string { return e.Detail }
 type BackupRequest struct {
 	Dir   string `json:"dir" doc:"absolute path of a new or empty directory on the node's machine"`
 	Quick bool   `json:"quick,omitempty" doc:"check only all checksums and the last final block; a node on the copy verifies the rest"`
+
+	Snapshot bool `json:"snapshot,omitempty" doc:"like quick, but make hard links of the tables, for a backup program to read; dir must be on the chain's file system"`
 }
 
 // Backup describes a backup.
@@ -227,6 +229,12 @@ func (c *Client) Backup(ctx context.Context, dir string, progress func(done, tot
 // an earlier release refuses it with status 422.
 func (c *Client) QuickBackup(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
 	return c.backup(ctx, BackupRequest{Dir: dir, Quick: true}, progress)
+}
+
+// Snapshot is like QuickBackup, but the node makes hard links of its tables instead of copying them, so dir must be
+// on the file system of its chain. A node of an earlier release refuses it with status 422.
+func (c *Client) Snapshot(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
+	return c.backup(ctx, BackupRequest{Dir: dir, Snapshot: true}, progress)
 }
 
 func (c *Client) backup(ctx context.Context, request BackupRequest, progress func(done, total uint64)) (*Backup, error) {

@@ -43,7 +43,12 @@ func (s *Store) backup(ctx context.Context, dir string, job copyJob) (tip chain.
 	s.committing.Lock()
 	job.needs = s.tip
 	s.committing.Unlock()
-	job.write = func(path string) (*pebbledb.Copier, error) { return s.db.checkpoint(ctx, path, job.copyProgress()) }
+	job.write = func(path string) (*pebbledb.Copier, error) {
+		if job.link {
+			return s.db.linkedCheckpoint(ctx, path, job.copyProgress())
+		}
+		return s.db.checkpoint(ctx, path, job.copyProgress())
+	}
 	job.examineSource = func() error { return s.db.Scrub(ctx, 0) }
 	return lock.install(ctx, job)
 }
@@ -58,17 +63,17 @@ func Restore(ctx context.Context, lock *Lock, from string, rules *chain.Rules, p
 // QuickRestore is like Restore, but checks only all checksums and the last final block. The store is
 // then Unverified. progress gets bytes.
 func QuickRestore(ctx context.Context, lock *Lock, from string, rules *chain.Rules, progress func(done, total uint64)) (chain.State, error) {
-	mark, _ := readUnverified(lock.fs, lock.fs.PathJoin(from, databaseName)) // the copying reports a source that cannot be read
-	if mark != nil && mark.Fault != "" {
-		return chain.State{}, fmt.Errorf("%s is a quick copy that has failed its verification: %s; restore another backup", from, mark.Fault)
-	}
 	return lock.restore(ctx, from, copyJob{rules: rules, progress: progress, quick: true})
 }
 
 func (l *Lock) restore(ctx context.Context, from string, job copyJob) (chain.State, error) {
 	job.source = l.fs.PathJoin(from, databaseName)
+	mark, _ := readUnverified(l.fs, job.source) // the copying reports a source that cannot be read
+	if job.quick && mark != nil && mark.Fault != "" {
+		return chain.State{}, fmt.Errorf("%s is a quick copy that has failed its verification: %s; restore another backup", from, mark.Fault)
+	}
 	job.write = func(path string) (*pebbledb.Copier, error) {
-		copier, err := copyDatabase(ctx, l.fs, job.source, path, job.copyProgress())
+		copier, err := transferDatabase(ctx, l.fs, job.source, path, job.link, job.copyProgress())
 		if err != nil {
 			return nil, fmt.Errorf("copy %s: %w", from, err)
 		}
@@ -93,6 +98,7 @@ func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), ni
 type copyJob struct {
 	rules    *chain.Rules
 	quick    bool
+	link     bool                     // the copy shares its tables with the source
 	indexed  bool                     // the source is an open store, so its index of subjects is complete
 	needs    chain.Cursor             // the tip of that store before the copying, or zero
 	progress func(done, total uint64) // or nil
@@ -196,6 +202,11 @@ func (j *copyJob) blame(ctx context.Context, err error) error {
 // is not a regular file, since a pipe or a device may never end, or if they do not fit
 // on the disk. progress gets bytes, and may be nil.
 func copyDatabase(ctx context.Context, files vfs.FS, from, to string, progress func(done, total uint64)) (*pebbledb.Copier, error) {
+	return transferDatabase(ctx, files, from, to, false, progress)
+}
+
+// transferDatabase is copyDatabase, but links the tables if link is set.
+func transferDatabase(ctx context.Context, files vfs.FS, from, to string, link bool, progress func(done, total uint64)) (*pebbledb.Copier, error) {
 	names, err := files.List(from)
 	if err != nil {
 		return nil, err
@@ -206,7 +217,7 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string, progress f
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") }) {
 		return nil, fmt.Errorf("%s has no chain: name a directory that lp2pnode backup has made", from)
 	}
-	var total uint64
+	var total, written uint64
 	for _, name := range names {
 		info, err := files.Stat(files.PathJoin(from, name))
 		if err != nil {
@@ -216,14 +227,20 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string, progress f
 			return nil, fmt.Errorf("%s is not a regular file, as all files of a chain are", files.PathJoin(from, name))
 		}
 		total += uint64(info.Size())
+		if !link || !pebbledb.IsTable(name) {
+			written += uint64(info.Size())
+		}
 	}
 	if err := datadir.MakeDir(files, to); err != nil {
 		return nil, err
 	}
-	if err := checkSpace(files, to, total); err != nil {
+	if err := checkSpace(files, to, written); err != nil {
 		return nil, err
 	}
 	copier := newCopier(files, total, progress)
+	if link {
+		copier = pebbledb.NewLinker(files, progressOf(total, progress))
+	}
 	for _, name := range names {
 		if err = copier.Add(ctx, files.PathJoin(from, name), files.PathJoin(to, name)); err != nil {
 			break
@@ -237,11 +254,16 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string, progress f
 
 // newCopier returns a Copier for about so many bytes. progress may be nil.
 func newCopier(files vfs.FS, total uint64, progress func(done, total uint64)) *pebbledb.Copier {
-	return pebbledb.NewCopier(files, func(bytes int64) {
+	return pebbledb.NewCopier(files, progressOf(total, progress))
+}
+
+// progressOf reports the bytes of a Copier as a part of a total. progress may be nil.
+func progressOf(total uint64, progress func(done, total uint64)) func(bytes int64) {
+	return func(bytes int64) {
 		if progress != nil {
 			progress(min(uint64(bytes), total), total)
 		}
-	})
+	}
 }
 
 // checkSpace returns an error if a copy of this many bytes does not fit into a directory.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
@@ -15,6 +16,9 @@ func (s *Store) Damage() error { return s.db.Damage() }
 
 // Mended reports whether Open has repaired the list of tables from its copy.
 func (s *Store) Mended() bool { return s.db.Mended() }
+
+// Scrubbed returns when all checksums of the open store were last found right, or zero if they have not been checked yet.
+func (s *Store) Scrubbed() time.Time { return s.db.Scrubbed() }
 
 // Watch reads the whole store now and then, at a low rate. It returns the error of Damage as soon as
 // there is one, or nil when ctx ends. While full reports true, it writes nothing. Close waits for it.

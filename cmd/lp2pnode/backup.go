@@ -17,7 +17,10 @@ import (
 
 const quickUsage = "Check only the checksums and the last finalized block. A node that starts on the copy verifies the rest."
 
-func (c *cli) copyProgress(quick bool) *progress {
+func (c *cli) copyProgress(quick, linked bool) *progress {
+	if linked {
+		return c.progress("check")
+	}
 	if quick {
 		return c.progress("copy")
 	}
@@ -46,14 +49,19 @@ Verification checks every signature since genesis, which takes hours on an old l
 the command checks only the checksums of all data and the last finalized block, and takes about as
 long as a plain copy.
 
+With --snapshot, the command makes the same checks, but links the files of the chain instead of
+copying them, so DIR must be on the same file system. Let restic, borg or rsync copy the snapshot,
+which then costs as much as the chain has changed, and remove it afterwards.
+
 The backup does not contain the node's key, because only one node on the network may use that key.
 Since node.key is the node's identity, keep a copy of it elsewhere.`,
-		Example: "  lp2pnode backup ~/backup-1\n  lp2pnode backup ~/backup-2 --quick",
+		Example: "  lp2pnode backup ~/backup-1\n  lp2pnode backup ~/backup-2 --quick\n  lp2pnode backup ~/our-lab/snapshot --snapshot",
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)
+	snapshot := cmd.Flags().Bool("snapshot", false, "Like --quick, but make hard links instead of copies, for a backup program to read.")
 	remote := cmd.Flags().Bool("remote", false, "Do not check that the backup is visible locally. Use this if the node is in a container or behind a tunnel.")
 	access := func() node.Access {
-		if *quick { // a store that is open for writing merges its tables meanwhile, which takes longer than the copy
+		if *quick || *snapshot { // a store that is open for writing merges its tables meanwhile, which takes longer than the copy
 			return node.ReadOnly
 		}
 		return node.ReadWrite
@@ -63,9 +71,12 @@ Since node.key is the node's identity, keep a copy of it elsewhere.`,
 		if err != nil {
 			return err
 		}
-		write, bar := api.Backup, c.copyProgress(*quick)
+		write, bar := api.Backup, c.copyProgress(*quick, *snapshot)
 		if *quick {
 			write = api.QuickBackup
+		}
+		if *snapshot {
+			write = api.Snapshot
 		}
 		b, err := write(ctx, dir, bar.show)
 		bar.end()
@@ -77,7 +88,13 @@ Since node.key is the node's identity, keep a copy of it elsewhere.`,
 			err = c.findBackup(dir, b)
 		}
 		return show(c, func(out *printer, b *client.Backup) {
-			out.printf("%s has chain %s up to block %d, %s: copied from %s%s\n", dir, info.ChainID, b.Height, b.Tip, info.Location, checkedText(*quick))
+			if !*snapshot {
+				out.printf("%s has chain %s up to block %d, %s: copied from %s%s\n", dir, info.ChainID, b.Height, b.Tip, info.Location, checkedText(*quick))
+				return
+			}
+			out.printf("%s has chain %s up to block %d, %s: linked to %s%s\n", dir, info.ChainID, b.Height, b.Tip, info.Location, checkedText(true))
+			out.printf("This is no backup yet, because it shares its files with the node. Copy it to another disk, and then remove it.\n")
+			out.printf("Do not run chown, chmod or shred on it, since that would change the node's files too.\n")
 		})(b, err)
 	})
 }
@@ -111,10 +128,15 @@ the backup, pass --not-voted to let it vote immediately.
 
 With --quick, the command checks only the checksums of all data and the last finalized block, and
 the node verifies the rest in the background. Until that has finished, a validator votes only if it
-created the backup itself.`,
+created the backup itself.
+
+With --move, the command makes the same checks, but takes the chain out of BACKUP instead of copying
+it, so it needs no space. BACKUP must be on the same file system, and belong to the user who owns the
+data directory.`,
 		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)
+	move := cmd.Flags().Bool("move", false, "Like --quick, but take the chain out of BACKUP instead of copying it.")
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
 	c.withDataDir(cmd, func(ctx context.Context, args []string) error {
 		if err := c.options.location.errChange; err != nil {
@@ -124,9 +146,13 @@ created the backup itself.`,
 			return err
 		}
 		dir := c.options.node.DataDir
-		restore, bar := node.Restore, c.copyProgress(*quick)
+		restore, bar, done := node.Restore, c.copyProgress(*quick, *move), "copied"
 		if *quick {
 			restore = node.QuickRestore
+		}
+		if *move {
+			restore = node.MoveRestore
+			done = "moved"
 		}
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
@@ -139,9 +165,9 @@ created the backup itself.`,
 		if err != nil {
 			return stopFirst(err)
 		}
-		c.emit(fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": *quick})
-		c.out.printf("%s has chain %s up to block %d, %s: copied%s\n", dir, b.ChainID, b.Height, b.Tip, checkedText(*quick))
-		if *quick {
+		c.emit(fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick})
+		c.out.printf("%s has chain %s up to block %d, %s: %s%s\n", dir, b.ChainID, b.Height, b.Tip, done, checkedText(b.Quick))
+		if b.Quick {
 			c.out.printf("The node verifies the rest in the background, and lp2pnode status warns until it has finished.\n")
 		}
 		if _, err := os.Stat(filepath.Join(dir, "members.json")); err != nil {

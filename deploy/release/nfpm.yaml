@@ -20,6 +20,7 @@ contents:
   - {dst: /usr/share/doc/lp2pnode, type: dir, file_info: {mode: 0755}}
   - {src: lp2pnode, dst: /usr/bin/lp2pnode}
   - {src: deploy/*.service, dst: /usr/lib/systemd/system/}
+  - {src: deploy/*.timer, dst: /usr/lib/systemd/system/}
   - {src: lp2pnode.default, dst: /etc/default/lp2pnode, type: config|noreplace}
   - {src: lp2pnode-serve.sysusers, dst: /usr/lib/sysusers.d/lp2pnode-serve.conf}
   - {src: lp2pnode-serve.default, dst: /etc/default/lp2pnode-serve, type: config|noreplace, file_info: {mode: 0600}}

@@ -3,6 +3,6 @@
 set -e
 case $1 in
 remove | 0)
-	if [ -d /run/systemd/system ]; then systemctl disable --now lp2pnode.service lp2pnode-checkpoints.service lp2pnode-serve.service || true; fi
+	if [ -d /run/systemd/system ]; then systemctl disable --now lp2pnode.service lp2pnode-checkpoints.service lp2pnode-serve.service lp2pnode-backup.timer || true; fi
 	;;
 esac

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +32,7 @@ type Copier struct {
 	failed           atomic.Pointer[error] // the first failure
 	checked          sync.Map              // for the path of each table in the copy, the result of its check
 
+	links    bool              // tables are linked instead of copied
 	progress func(bytes int64) // gets the size of the files that are under way or done; may be nil
 	bytes    int64
 }
@@ -44,10 +47,52 @@ func NewCopier(disk vfs.FS, progress func(bytes int64)) *Copier {
 	return c
 }
 
+// ErrNoLink means that a table cannot get a second name in the new directory.
+var ErrNoLink = errors.New("cannot make a hard link")
+
+// NewLinker returns a Copier that makes hard links of the tables, which Pebble never changes, and copies the other files.
+// It fails rather than copy a table. Check reads the tables, so it is Check that reports the progress.
+func NewLinker(disk vfs.FS, progress func(bytes int64)) *Copier {
+	c := NewCopier(disk, progress)
+	c.links = true
+	return c
+}
+
+// IsTable reports whether a file of a database is a table.
+func IsTable(path string) bool { return strings.HasSuffix(path, ".sst") }
+
+// link syncs the table too, because another program may just have written it. Windows syncs only files that are open
+// for writing, which a shared table must never be.
+func (c *Copier) link(from, to string) error {
+	if err := c.checker.disk.Link(from, to); err != nil {
+		return fmt.Errorf("%w: %w", ErrNoLink, err)
+	}
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	f, err := c.checker.disk.Open(to)
+	if err != nil {
+		return err
+	}
+	c.syncing.Go(func() error { return c.fail(errors.Join(f.Sync(), f.Close())) })
+	return nil
+}
+
+// failure returns the first failure so far, or nil.
+func (c *Copier) failure() error {
+	if failed := c.failed.Load(); failed != nil {
+		return *failed
+	}
+	return nil
+}
+
 // Add begins to copy a file. When it returns nil, both files are open, so the first may be removed.
 func (c *Copier) Add(ctx context.Context, from, to string) error {
 	if failed := c.failed.Load(); failed != nil || ctx.Err() != nil {
 		return cmp.Or(ctx.Err(), c.Wait())
+	}
+	if c.links && IsTable(from) {
+		return c.fail(c.link(from, to))
 	}
 	disk := c.checker.disk
 	src, err := disk.Open(from, vfs.SequentialReadsOption)
@@ -101,7 +146,11 @@ func (c *Copier) Check(ctx context.Context, copied *DB) error {
 		if result, ok := c.checked.Load(t.path); ok {
 			err = cmp.Or(err, result.([1]error)[0], copied.checkSize(t))
 		} else if err == nil {
-			err = copied.scrubTable(ctx, t, rate.NewLimiter(rate.Inf, 0))
+			err = cmp.Or(ctx.Err(), copied.scrubTable(ctx, t, rate.NewLimiter(rate.Inf, 0)))
+		}
+		if c.links && c.progress != nil {
+			c.bytes += t.size
+			c.progress(c.bytes)
 		}
 	}
 	return cmp.Or(err, copied.checkManifest())

@@ -21,6 +21,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -57,6 +58,8 @@ type DB struct {
 	running atomic.Bool // pebble.Open has returned
 	mended  atomic.Bool // Open has restored the manifest from its mirror
 	copies  sync.Map    // for the path of each running Copy, its *checkpoint
+
+	scrubbed atomic.Pointer[time.Time] // when Scrub last found no damage in all tables, or nil
 }
 
 // Open opens the database in a directory. If its files do not have one whole state, the error
@@ -174,7 +177,7 @@ func (d *DB) Commit(batch *pebble.Batch, sync bool) error {
 
 // checkpoint is a running call of Copy.
 type checkpoint struct {
-	ended    func() error // the Err of its context
+	ended    func() error // why it must not go on, or nil
 	addTable func(from, to string) error
 }
 
@@ -185,7 +188,8 @@ func (d *DB) Copy(ctx context.Context, path string) error {
 
 // CopyWith is Copy with a new Copier for the tables, which can then check the copy.
 func (d *DB) CopyWith(ctx context.Context, path string, tables *Copier) error {
-	d.copies.Store(path, &checkpoint{ctx.Err, func(from, to string) error { return tables.Add(ctx, from, to) }})
+	ended := func() error { return cmp.Or(ctx.Err(), tables.failure()) } // Otherwise Pebble copies what cannot be linked.
+	d.copies.Store(path, &checkpoint{ended, func(from, to string) error { return tables.Add(ctx, from, to) }})
 	defer d.copies.Delete(path)
 	err := d.Run(func() error {
 		if d.options.ReadOnly {
@@ -194,7 +198,7 @@ func (d *DB) CopyWith(ctx context.Context, path string, tables *Copier) error {
 		return d.Checkpoint(path, pebble.WithFlushedWAL()) // with the batches that were not synced
 	})
 	if d.Failure() == nil { // otherwise Pebble may still be adding tables
-		err = cmp.Or(err, tables.Wait())
+		err = cmp.Or(tables.Wait(), err)
 	}
 	if err == nil && d.options.ReadOnly {
 		err = d.copyLogs(path)

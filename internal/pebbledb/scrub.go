@@ -68,7 +68,20 @@ func (d *DB) Scrub(ctx context.Context, bytesPerSecond int) error {
 			break
 		}
 	}
-	return cmp.Or(d.Damage(), err)
+	if err := cmp.Or(d.Damage(), err); err != nil {
+		return err
+	}
+	now := time.Now()
+	d.scrubbed.Store(&now)
+	return nil
+}
+
+// Scrubbed returns when Scrub last checked all tables and found no damage, or zero.
+func (d *DB) Scrubbed() time.Time {
+	if at := d.scrubbed.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
 }
 
 // checkManifest returns an error if a marker, the manifest or its mirror was damaged since the start.

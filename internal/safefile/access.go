@@ -36,10 +36,15 @@ func (a Access) initial() fs.FileMode {
 }
 
 // Write is the function Write with this access. It also accepts a disk without permissions.
-func (a Access) Write(path string, content []byte) error { return a.WriteFunc(path, writeAll(content)) }
+func (a Access) Write(path string, content []byte) error { return a.create(path, writeAll(content)) }
 
 // WriteFunc is Write with the content that write produces.
 func (a Access) WriteFunc(path string, write func(io.Writer) error) error {
+	removeRemains(path)
+	return a.create(path, write)
+}
+
+func (a Access) create(path string, write func(io.Writer) error) error {
 	return create(path, a.initial(), false, a.grant, write)
 }
 

@@ -32,7 +32,7 @@ func noDirectory(path string) error {
 
 // Write writes a new file. If perm is for the owner alone, it refuses disks without permissions.
 func Write(path string, content []byte, perm fs.FileMode) error {
-	return WriteFunc(path, perm, writeAll(content))
+	return create(path, perm, perm&0o077 == 0, inheritOwner, writeAll(content))
 }
 
 // WriteEncrypted writes a new file that only its owner may read, or everybody on a disk without
@@ -41,8 +41,10 @@ func WriteEncrypted(path string, content []byte) error {
 	return create(path, 0o600, false, inheritOwner, writeAll(content))
 }
 
-// WriteFunc is Write with the content that write produces.
+// WriteFunc is Write with the content that write produces. That may be large and take long, so it first removes what
+// killed calls have left of the same file.
 func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error {
+	removeRemains(path)
 	return create(path, perm, perm&0o077 == 0, inheritOwner, write)
 }
 
@@ -57,12 +59,13 @@ func create(path string, perm fs.FileMode, secret bool, grant func(*os.File) err
 	if err := Check(path); err != nil {
 		return err
 	}
-	partial := path + ".partial-" + rand.Text()[:8]
+	partial := path + partialInfix + rand.Text()[:partialDigits]
 	f, err := os.OpenFile(partial, os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)
 	if err != nil {
 		return err
 	}
 	defer remove(partial)
+	_ = TryLock(f) // It keeps removeRemains away, which removes nothing where locks fail.
 	if secret {
 		// FAT and exFAT have neither permissions nor links. They must not get the secret even for a moment.
 		probe := partial + "-link"

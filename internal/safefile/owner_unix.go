@@ -57,3 +57,10 @@ func copyAccess(to *os.File, path string, from fs.FileInfo) {
 		_ = to.Chmod(from.Mode().Perm())
 	}
 }
+
+// SameOwner reports whether two files belong to one user. It is true for files that have none.
+func SameOwner(a, b fs.FileInfo) bool {
+	first, hasFirst := a.Sys().(*syscall.Stat_t)
+	second, hasSecond := b.Sys().(*syscall.Stat_t)
+	return !hasFirst || !hasSecond || first.Uid == second.Uid
+}

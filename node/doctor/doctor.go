@@ -125,6 +125,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"mempool", c.checkGaps},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
+		{"space", c.checkSnapshots},
 		{"ports", c.checkPorts},
 		{"access", c.checkAccess},
 		{"tls", c.checkCertificate},

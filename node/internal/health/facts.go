@@ -91,11 +91,19 @@ type Store struct {
 	AsideDir   string // where the damaged chain is during a refetch
 	Damage     string // that a read has met, or ""
 	Repair     Progress
-	Unreadable string // why the tip cannot be read, or ""
+	Restore    Restore // measured only while there is damage
+	Unreadable string  // why the tip cannot be read, or ""
 
 	Unverified   bool   // it is a quick copy
 	Fault        string // that its verification has found, or ""
 	Verification Progress
+}
+
+// Restore has what decides whether a backup would be a better way out than the repair.
+type Restore struct {
+	LacksSpace bool          // for the second copy that the repair writes
+	Remaining  time.Duration // of the running repair at its rate so far, or 0
+	HasPeer    bool          // a connected peer has all blocks that this node had when it found the damage
 }
 
 // Progress is how far a task in the background has come.

@@ -48,14 +48,37 @@ func checkStore(f *Facts) Check {
 	case f.holds(condition.LostBlocks):
 		return f.reported(condition.LostBlocks)
 	case s.Damage != "" && s.Repair.Failure != "":
-		return failed(condition.StoreDamaged, RepairFix(s.Dir), "%s; the repair has failed, and the node tries again: %s", s.Damage, s.Repair.Failure)
+		return failed(condition.StoreDamaged, s.failedRepairFix(), "%s; the repair has failed, and the node tries again: %s", s.Damage, s.Repair.Failure)
 	case s.Damage != "":
-		return failed(condition.StoreDamaged, "wait, and check the disk", "%s; the node is repairing it, and has copied %d of %d blocks",
+		return failed(condition.StoreDamaged, s.runningRepairFix(), "%s; the node is repairing it, and has copied %d of %d blocks",
 			s.Damage, s.Repair.Done, cmp.Or(s.Repair.Total, f.Tip.Height))
 	case s.Unreadable != "":
 		return failed(condition.StoreUnreadable, "read the node's log, and restart the node", "cannot read the tip: %s", s.Unreadable)
 	}
 	return passed("store", "the tip is at %d", f.Tip.Height)
+}
+
+// slowRepair is from how long a repair is so slow that a restore is worth a stop of the node.
+const slowRepair = 48 * time.Hour
+
+// A restore loses the blocks since the backup unless a peer has them, so only then is it advised in place of a repair.
+const restoreFix = "stop this node, remove %s and restore your last backup with restore --move; a peer has the later blocks (lp2pnode help backups)"
+
+func (s *Store) failedRepairFix() string {
+	switch {
+	case s.Restore.LacksSpace && s.Restore.HasPeer:
+		return "check the disk. The repair lacks space for a second copy of the chain, so add space, or " + fmt.Sprintf(restoreFix, s.Dir)
+	case s.Restore.LacksSpace:
+		return "check the disk, and add space for a second copy of the chain. Keep " + s.Dir + ", because no connected peer has its latest blocks (lp2pnode help backups)"
+	}
+	return RepairFix(s.Dir)
+}
+
+func (s *Store) runningRepairFix() string {
+	if s.Restore.Remaining < slowRepair || !s.Restore.HasPeer {
+		return "wait, and check the disk"
+	}
+	return fmt.Sprintf("check the disk. The repair needs about %d more days, so wait, or "+restoreFix, s.Restore.Remaining/(24*time.Hour), s.Dir)
 }
 
 // WrongCopyFix says what to do if the chain in a directory is a quick copy that has failed its verification.
