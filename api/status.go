@@ -94,6 +94,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	s.BehindCode, s.Behind = h.node.KnownBehind()
 	h.addMining(&s)
 	h.addMembership(&s)
+	h.addStore(&s)
 	return ok(withDeprecatedStatus(s)), nil
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -118,6 +119,9 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 	}
 	defer d.working.Unlock()
 	cfg, rules := &d.cfg, d.cfg.rules
+	if err := datadir.CheckLinks(cfg.FS, dir); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBackupDir, err)
+	}
 	if info, err := cfg.FS.Stat(dir); err == nil && !info.IsDir() { // on Windows, List says that it does not exist
 		return nil, fmt.Errorf("%w: %s is not a directory", ErrBackupDir, dir)
 	}

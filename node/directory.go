@@ -58,6 +58,9 @@ func OpenDirectory(cfg Config, access Access) (*Directory, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := datadir.CheckLinks(s.FS, s.dir); err != nil {
+		return nil, err
+	}
 	if access != Create {
 		exists, err := store.Exists(s.dir, s.FS)
 		if err != nil {
@@ -181,7 +184,7 @@ func (d *Directory) Verify(ctx context.Context, progress Progress) error {
 
 // Disk is the state of a node's disk.
 type Disk struct {
-	Free    uint64 // bytes free for the data directory; 0 if Unknown
+	Free    uint64 // bytes free on the fullest disk that the node writes to; 0 if Unknown
 	MinFree uint64 // bytes below which nothing is written
 	Unknown bool   // the free space cannot be measured, for example in memory
 	Paused  string // why nothing is written, or ""
@@ -192,11 +195,17 @@ type Disk struct {
 
 // Disk measures the free space, and reports whether the node writes.
 func (d *Directory) Disk() Disk {
-	usage, err := d.cfg.FS.GetDiskUsage(d.cfg.dir)
+	disk, _ := d.measureDisk()
+	return disk
+}
+
+// measureDisk is Disk, and also returns the directory whose free space that is.
+func (d *Directory) measureDisk() (Disk, string) {
+	dir, usage, err := datadir.Fullest(d.cfg.FS, d.cfg.dir)
 	d.diskMu.Lock()
 	defer d.diskMu.Unlock()
 	d.disk.Unknown, d.disk.Free = err != nil, usage.AvailBytes
-	return d.disk
+	return d.disk, dir
 }
 
 // MonitorDisk pauses writes while free space is below MinFree, until ctx ends. onChange gets the
@@ -215,10 +224,10 @@ func (d *Directory) MonitorDisk(ctx context.Context, onChange func(paused string
 // updateDisk pauses or resumes writes. They resume at a quarter more than MinFree. Otherwise
 // each small file of another program would stop and start the node.
 func (d *Directory) updateDisk(onChange func(paused string)) {
-	disk := d.Disk()
+	disk, dir := d.measureDisk()
 	paused, resume := "", disk.MinFree+disk.MinFree/4
 	if !disk.Unknown && (disk.Free < disk.MinFree || disk.Paused != "" && disk.Free < resume) {
-		paused = fmt.Sprintf("the disk is full: %d MiB have to be free in %s", (resume+1<<20-1)>>20, d.cfg.dir)
+		paused = fmt.Sprintf("the disk is full: %d MiB have to be free in %s", (resume+1<<20-1)>>20, dir)
 	}
 	if paused == disk.Paused {
 		return

@@ -111,15 +111,6 @@ func (n *Node) miningFacts() health.Mining {
 	return health.Mining{On: true, Paused: state.Reason, Resting: state.Resting, Hashrate: n.miner.Hashrate()}
 }
 
-func (n *Node) diskFacts() health.Disk {
-	d := n.Disk()
-	facts := health.Disk{Dir: n.cfg.dir, Free: d.Free, MinFree: d.MinFree, Unknown: d.Unknown}
-	if g, fills := n.blocks.Growth(d.Free-min(d.Free, d.MinFree), n.cfg.Now()); fills && !d.Unknown {
-		facts.Growth = &g
-	}
-	return facts
-}
-
 func (n *Node) storeFacts() health.Store {
 	_, unreadable := n.store.RawHeader(n.ledger.Tip().Tip.Hash)
 	s := health.Store{

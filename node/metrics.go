@@ -288,9 +288,12 @@ func (s scrape) events(n *Node) {
 func (s scrape) store(n *Node) {
 	disk := n.Disk()
 	if !disk.Unknown {
-		s.gauge("lp2pnode_disk_free_bytes", "Free space of the data directory. Absent for a node in memory.", float64(disk.Free))
+		s.gauge("lp2pnode_disk_free_bytes", "Free space on the fullest disk that the node writes to. Absent for a node in memory.", float64(disk.Free))
 	}
 	s.gauge("lp2pnode_disk_min_free_bytes", "Free space below which writes pause.", float64(disk.MinFree))
+	usage := n.Usage()
+	s.gauge("lp2pnode_store_daily_growth_bytes", "Growth of the store in a day, estimated from the blocks of the last week.", float64(usage.GrowthPerDay))
+	s.gauge("lp2pnode_disk_full_in_seconds", "Time until that growth has used up the chain's disk. It is infinite without growth.", usage.DaysLeft*24*60*60)
 	s.gauge("lp2pnode_writes_paused", "1 while nothing is written because the disk is full.", oneIf(disk.Paused != ""))
 	s.gauge("lp2pnode_store_damaged", "1 from when the node finds damage in its store until it has repaired it.", oneIf(n.store.Damage() != nil || n.Refetching() != ""))
 	s.series(counter, "lp2pnode_store_damage_repaired_total", "Times that the node has repaired damage of its store.")(float64(n.repairs.done.Load()) + oneIf(n.store.Mended()))

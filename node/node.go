@@ -57,6 +57,7 @@ type Node struct {
 	catchUp   catchUp
 	inclusion inclusionWatch
 	verifier  copyVerifier
+	usage     usageWatch
 	voted     atomic.Pointer[votedBlock] // while the store may lack it
 	finalizer *finalizer.Finalizer       // nil on a chain without validators
 	rollCall  *rollcall.Caller           // nil on a chain without validators
@@ -270,6 +271,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })
 	g.Go(func() error { n.verifier.run(ctx); return nil })
+	g.Go(func() error { n.usage.run(ctx, n); return nil })
 	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
 	g.Go(func() error {
 		if err := n.finishRefetch(ctx); err != nil {

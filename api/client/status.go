@@ -49,11 +49,14 @@ type Status struct {
 	TimeOffset    int64         `json:"time_offset_ms" doc:"median of the peers' clocks minus this one, ms"`
 	Reading       string        `json:"reading,omitempty" doc:"who may read: token if that needs one, local if the API listens on loopback only, or public"`
 	DataDir       string        `json:"data_dir,omitempty" doc:"the node's data directory; only for programs on its machine"`
-	DiskFree      uint64        `json:"disk_free,omitempty" doc:"free bytes for the data directory; absent if unknown"`
+	DiskFree      uint64        `json:"disk_free,omitempty" doc:"free bytes on the fullest disk that the node writes to; absent if unknown"`
+	Store         *StoreUsage   `json:"store,omitempty" doc:"what fills the disk; earlier releases do not send it"`
+	PaceMS        uint64        `json:"pace_ms,omitempty" doc:"the lasting time between small pairs of blocks that this node keeps, if it has a pace"`
 	WritesPaused  string        `json:"writes_paused,omitempty" doc:"why the node writes nothing: the disk is almost full"`
 	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
 	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
 	Warnings      []Check       `json:"warnings,omitempty" doc:"problems that need an operator, although the node is ready"`
+	Notes         []Check       `json:"notes,omitempty" doc:"what an operator should plan for, although nothing is wrong yet: disk_forecast if the disk will be full within half a year"`
 	WaitingVotes  []Check       `json:"waiting_votes,omitempty" doc:"open votes on organisations and validators that this validator has not cast; fix names the command"`
 	Started       time.Time     `json:"started"`
 
@@ -67,6 +70,20 @@ type Status struct {
 	TipTime uint64 `json:"-"`
 	// Deprecated: Use TimeWarning.
 	TimeOff string `json:"-"`
+}
+
+// StoreUsage is the size and growth of a node's store.
+type StoreUsage struct {
+	Bytes         uint64              `json:"bytes" doc:"size on disk"`
+	GrowthPerDay  uint64              `json:"growth_per_day" doc:"bytes, estimated from the stored blocks of the last week"`
+	DaysLeft      *uint64             `json:"days_left,omitempty" doc:"whole days until that growth has used up the disk; absent without growth, or if the free space is unknown"`
+	Organisations []OrganisationShare `json:"organisations,omitempty" doc:"who has written the records of the last week, the largest share first"`
+}
+
+// OrganisationShare is the part of the recent records that an organisation has written.
+type OrganisationShare struct {
+	Name  string  `json:"name"`
+	Share float64 `json:"share" doc:"from 0 to 1; estimated from a sample"`
 }
 
 // Status returns the status of the node.

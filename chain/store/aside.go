@@ -39,6 +39,9 @@ func (l *Lock) SetAside(rules *chain.Rules) error {
 	}
 	kept, err := l.keptOfDamaged()
 	if err != nil && rules.Params.Validators != nil {
+		if names, err := l.fs.List(path); err == nil && len(names) == 0 {
+			return fmt.Errorf("%s is empty, so mount its disk if it has one. If the chain is lost, ask the other operators about recoveries and conflicts, remove the directory, and adopt their recoveries", path)
+		}
 		return errors.New("it cannot tell whether it has seen a recovery or a conflict of the validators: ask the other operators, move the chain away yourself, and adopt their recoveries")
 	}
 	if hasKey(kept, conflictKey) {

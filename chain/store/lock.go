@@ -69,6 +69,9 @@ func LockDir(dir string, fs vfs.FS) (*Lock, error) {
 	if _, wrapped := fs.(retryFS); !wrapped {
 		fs = retryFS{datadir.KeepOwner(fs)}
 	}
+	if err := datadir.CheckLinks(fs, dir); err != nil {
+		return nil, err
+	}
 	if err := datadir.MakeDir(fs, dir); err != nil {
 		return nil, fmt.Errorf("make data directory %s: %w", dir, err)
 	}

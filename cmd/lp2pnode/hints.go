@@ -54,7 +54,7 @@ var hints = []hint{
 	{hasClientCode(client.CodeUnderpaid), advise("run record --resume all with the same --key, --api and --data-dir"), exitFailure},
 	{hasClientCode(client.CodePaymentRefused), advise("if lp2pnode account shows that it was not paid, run the command again"), exitFailure},
 
-	{wraps(nodeerr.ErrNoChain), advise("name another with --data-dir"), exitFailure},
+	{wraps(nodeerr.ErrNoChain), advise("mount its disk, or name another with --data-dir"), exitFailure},
 	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation"), exitFailure},
 	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
 	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},

@@ -106,7 +106,7 @@ func TestHintsFollowCodesAndTypes(t *testing.T) {
 		advice string
 		exit   int
 	}{
-		{noChain, "; name another with --data-dir", exitFailure},
+		{noChain, "; mount its disk, or name another with --data-dir", exitFailure},
 		{nodeerr.ErrMinerAddress, "; remove --miner-address", exitFailure},
 		{&client.FeeError{Fee: 77}, "; to pay it, pass --fee 77", exitFailure},
 		{&job.Error{Code: job.CodeCannotEmbed, Err: errors.New("large")}, "; leave out --embed", exitUsage},

@@ -9,8 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -32,6 +35,14 @@ func (o *options) checkNewDirectory() error {
 			setting.at("data-dir"), o.writtenDir, dir, twin)
 	}
 	return nil
+}
+
+// checkLinks refuses a data directory whose disk is missing, before the node takes it for a new one.
+func (o *options) checkLinks() error {
+	if o.ephemeral {
+		return nil
+	}
+	return datadir.CheckLinks(vfs.Default, o.node.DataDir)
 }
 
 func exists(path string) bool {
@@ -66,11 +77,11 @@ func (o *options) warnOfNewTrial(log *slog.Logger) {
 	if twin, found := o.findNamesake(); found {
 		meant = []localChain{twin}
 	}
-	fix := "if you meant an existing node, stop this one and correct " + o.values["data-dir"].at("data-dir")
-	if len(meant) > 0 {
-		fix = "if you meant an existing node, stop this one and pass " + dataDirChoices(meant)
-	} else if userdir.IsListed(userdir.ListFile(o.env.get), o.node.DataDir) {
+	fix := "if you meant an existing node, stop this one and correct " + o.values["data-dir"].at("data-dir") + ", or mount its disk"
+	if userdir.IsListed(userdir.ListFile(o.env.get), o.node.DataDir) {
 		fix = "this path had a chain before, so if you have not deleted it, stop this node and check that its disk is mounted"
+	} else if len(meant) > 0 {
+		fix = "if you meant an existing node, stop this one and pass " + dataDirChoices(meant)
 	} else if o.isFlag("data-dir") {
 		return
 	}

@@ -49,6 +49,9 @@ func runNode(ctx context.Context, c *cli) error {
 	for _, name := range c.settings.unknownVariables() {
 		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
 	}
+	if err := o.checkLinks(); err != nil {
+		return err
+	}
 	if err := o.checkUnlocked(); err != nil {
 		return err
 	}

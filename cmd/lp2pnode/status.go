@@ -59,6 +59,9 @@ func printStatus(out *printer, s *client.Status) {
 	if byTurns(s) && s.Rules > 0 { // no other chain can change them, and earlier releases do not say
 		out.row("rules", s.Rules)
 	}
+	if s.PaceMS > 0 {
+		out.row("pace", time.Duration(s.PaceMS)*time.Millisecond)
+	}
 	if !byTurns(s) {
 		out.row("work", s.Work)
 		out.row("difficulty", s.Difficulty)
@@ -76,6 +79,7 @@ func printStatus(out *printer, s *client.Status) {
 	out.row("mempool", count(s.Pool, "transaction"))
 	out.row("clock", clockText(s))
 	out.row("disk", diskText(s))
+	printStore(out, s.Store)
 	if s.DataDir != "" {
 		out.row("data", s.DataDir)
 	}
@@ -94,6 +98,10 @@ func printStatus(out *printer, s *client.Status) {
 	out.row("started", s.Started.Local().Format(time.DateTime)+", "+ago(s.Started))
 	for _, w := range s.Warnings {
 		out.row("warning", w.Name+": "+w.Detail)
+	}
+	for _, n := range s.Notes {
+		out.row("note", n.Name+": "+n.Detail)
+		out.row("", n.Fix)
 	}
 	for _, v := range s.WaitingVotes {
 		out.row("vote", v.Detail)

@@ -343,6 +343,19 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="DiskFilling", instance="a:9471"}', value: 1}
+  - name: DiskFullInHalfAYear
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_disk_full_in_seconds{instance="a:9471", job="lp2pnode"}', values: '15000000x400'}
+      - {series: 'lp2pnode_disk_full_in_seconds{instance="b:9471", job="lp2pnode"}', values: '16000000x400'}
+    promql_expr_test:
+      - eval_time: 5h
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 370m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="DiskFullInHalfAYear", instance="a:9471"}', value: 1}
   - name: NodeNeedsAttention
     interval: 1m
     input_series:

@@ -30,6 +30,9 @@ func (c *checker) checkDirectory(ctx context.Context) (results []Result) {
 		return nil
 	}
 	if dir != "" {
+		if err := datadir.CheckLinks(c.fs, dir); err != nil {
+			return []Result{problem("", "%s", err)} // which says what to do
+		}
 		if results = c.checkWritable(c.existing()); results != nil {
 			return results
 		}
@@ -50,7 +53,7 @@ func (c *checker) checkDirectory(ctx context.Context) (results []Result) {
 	case !usable || dir == "":
 		return results
 	case !c.hasChain():
-		return append(results, ok("%s has no chain yet; the first start creates it", dir))
+		return append(results, ok("%s has no chain yet; the first start creates it, so if it should have one, mount its disk first", dir))
 	}
 	return append(results, ok("%s can be used", dir))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -125,6 +126,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"mempool", c.checkGaps},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
+		{"space", c.checkNotes},
 		{"space", c.checkSnapshots},
 		{"ports", c.checkPorts},
 		{"access", c.checkAccess},
@@ -328,7 +330,7 @@ func (c *checker) checkSpace(context.Context) []Result {
 	if c.cfg.Node.DataDir == "" || c.running {
 		return nil
 	}
-	usage, err := c.fs.GetDiskUsage(c.existing())
+	_, usage, err := datadir.Fullest(c.fs, c.existing())
 	switch {
 	case err != nil:
 		return []Result{problem("check that the disk of the data directory is mounted", "the free disk space is unknown: %s", err)}
@@ -336,6 +338,17 @@ func (c *checker) checkSpace(context.Context) []Result {
 		return []Result{problem("free disk space, or choose a larger disk with --data-dir", "%d MiB free of %d MiB", usage.AvailBytes>>20, usage.TotalBytes>>20)}
 	}
 	return []Result{ok("%d MiB free", usage.AvailBytes>>20)}
+}
+
+// checkNotes passes on what the running node says about the future. None of it is a problem yet.
+func (c *checker) checkNotes(context.Context) (results []Result) {
+	if c.status == nil {
+		return nil
+	}
+	for _, n := range c.status.Notes {
+		results = append(results, Result{OK: true, Note: true, Found: n.Detail, Fix: n.Fix, Code: n.Code})
+	}
+	return results
 }
 
 func (c *checker) checkPorts(context.Context) []Result {

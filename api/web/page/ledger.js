@@ -3,7 +3,7 @@
 
 import { get, nodeTime } from "./api.js";
 import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
-import { batchOf, batchSummary, clock, count, duration, nodeName, recordSummary, short } from "./format.js";
+import { batchOf, batchSummary, bytes, clock, count, duration, nodeName, plural, recordSummary, short } from "./format.js";
 import { hasOverdueBlock, isOverdue } from "./history.js";
 import { howToJoin } from "./join.js";
 import { membersOf, memberTable } from "./members.js";
@@ -43,6 +43,28 @@ function ledgerFacts(st) {
     fact("Waiting", h("a", { href: "#/pool" }, count(st.pool)), "Transactions in the mempool, not in a block yet."),
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Connected nodes that follow the same chain."),
     fact("This node", nodeName(st.agent) || short(st.peer_id), activity(st)),
+    ...storeFacts(st),
+  ];
+}
+
+/** @param {number} days */
+function timeLeft(days) {
+  if (days < 2 * 365) return days === 0 ? "less than a day" : plural(days, "day");
+  return days < 100 * 365 ? plural(Math.floor(days / 365), "year") : "more than 100 years";
+}
+
+/**
+ * Says what fills the disk. A node of an earlier release does not tell.
+ * @param {Status} st
+ */
+function storeFacts({ store, notes = [] }) {
+  if (!store) return [];
+  const left = store.days_left === undefined ? "" : ` The disk is full in ${timeLeft(store.days_left)}.`;
+  const advice = notes.filter((n) => n.code === "disk_forecast").map((n) => ` Advice: ${n.fix}.`).join("");
+  const [first, ...others] = (store.organisations ?? []).map((o) => `${o.name} ${Math.round(100 * o.share)}%`);
+  return [
+    fact("Size", bytes(store.bytes), `It grows by about ${bytes(store.growth_per_day)} a day.${left}${advice}`),
+    first && fact("Records of the last week", first, others.length > 0 ? `The others: ${others.join(", ")}.` : "Hardly any are from another organisation."),
   ];
 }
 

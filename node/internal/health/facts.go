@@ -6,6 +6,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/usage"
 )
 
 // Facts is what a node knows of itself at one moment.
@@ -77,12 +78,19 @@ type Mining struct {
 	ExpectedWait time.Duration // for a block of its own; measured only if the tip is older than StuckAfter
 }
 
-// Disk is the state of the data directory's disk.
+// Disk is the state of the disks that the node writes to.
 type Disk struct {
-	Dir           string
+	Dir           string // on the fullest one
 	Free, MinFree uint64
 	Unknown       bool
 	Growth        *blockwatch.Growth // nil unless the disk will be full within a week
+
+	Room        uint64 // bytes by which the chain can grow on its disk
+	RoomUnknown bool
+	Week        usage.Sample
+	Hour        *usage.Sample    // measured only while Growth is set, or nil
+	MaxPace     time.Duration    // 0 unless the rules have pairs of blocks
+	Validators  chain.Validators // after the last final block
 }
 
 // Store is the state of the store.

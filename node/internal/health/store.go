@@ -22,18 +22,6 @@ func checkDisk(f *Facts) Check {
 	}
 }
 
-// Growth returns a warning while the blocks would fill the disk within a week.
-func Growth(f *Facts) []Check {
-	g := f.Disk.Growth
-	if g == nil {
-		return nil
-	}
-	const fix = "add disk space, or limit the growth with --record-rate on all nodes (lp2pnode help consensus). " +
-		"If one producer has far more than its share of the power, ask its operator why"
-	return []Check{failed(condition.DiskFilling, fix, "blocks of %.1f GB a day would fill the disk in %s; their producers are %s",
-		float64(g.BytesPerDay)/1e9, g.FullIn.Round(time.Minute), describeShares(g.Shares))}
-}
-
 // checkStore fails from the first damage that a read has met until the repair is complete.
 func checkStore(f *Facts) Check {
 	s := &f.Store

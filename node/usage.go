@@ -1,0 +1,122 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
+	"github.com/lp2pnode/lp2pnode/node/internal/usage"
+)
+
+const (
+	// usageWindow includes a weekend, on which many ledgers rest.
+	usageWindow = 7 * 24 * time.Hour
+	// The pause after a measurement grows with what it has read, so that measuring takes a thousandth of a core at most.
+	minUsagePause = 2 * time.Second
+	pausePerRead  = 50 * time.Millisecond
+	maxUsagePause = 10 * time.Minute
+)
+
+// Usage says what fills a node's disk. The growth is an estimate from the stored blocks of the last week.
+type Usage struct {
+	StoreBytes    uint64
+	GrowthPerDay  uint64             // bytes
+	DaysLeft      float64            // until the node has to stop writing; +Inf if nothing grows, or if the free space is unknown
+	Organisations map[string]float64 // each one's part of the recent records; nil on a chain without organisations
+	Pace          time.Duration      // Config.Pace
+}
+
+// Usage returns the size and growth of the store. It does not block: Run measures the growth in the background.
+func (n *Node) Usage() Usage {
+	disk := n.diskFacts()
+	u := Usage{GrowthPerDay: uint64(disk.Week.BytesPerDay), DaysLeft: disk.DaysLeft(), Pace: n.cfg.Pace}
+	if m, ok := n.store.Metrics(); ok {
+		u.StoreBytes = m.DiskSpaceUsage()
+	}
+	if n.cfg.Params.Organisations != nil {
+		u.Organisations = map[string]float64{}
+		for _, share := range disk.Week.Writers {
+			u.Organisations[share.Name] = share.Fraction
+		}
+	}
+	return u
+}
+
+// Notes returns what an operator should plan for, although nothing is wrong yet.
+func (n *Node) Notes() []Check {
+	return checksOf(health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()}))
+}
+
+// usageWatch has the last samples of the chain. It is safe for concurrent use.
+type usageWatch struct {
+	week atomic.Pointer[usage.Sample]
+	hour atomic.Pointer[usage.Sample] // nil unless the disk is filling within a week
+}
+
+// run measures again whenever the chain has grown, and each hour, until ctx ends.
+func (w *usageWatch) run(ctx context.Context, n *Node) {
+	for {
+		tip := n.ledger.Tip().Tip
+		reads := w.measure(ctx, n, tip.Height)
+		if !sleep(ctx, min(minUsagePause+time.Duration(reads)*pausePerRead, maxUsagePause)) || !awaitOtherTip(ctx, n.ledger, tip.Hash) {
+			return
+		}
+	}
+}
+
+// measure keeps the last samples after an error. A reorg passes, and the store reports its damage itself.
+func (w *usageWatch) measure(ctx context.Context, n *Node, tip uint64) (reads int) {
+	week, err := usage.Measure(ctx, n.store, n.cfg.rules, tip, usageWindow, n.cfg.Now())
+	if err != nil {
+		return 0
+	}
+	w.week.Store(&week)
+	if n.diskFacts().Growth == nil {
+		w.hour.Store(nil)
+		return week.Reads
+	}
+	hour, err := usage.Measure(ctx, n.store, n.cfg.rules, tip, time.Hour, n.cfg.Now())
+	if err == nil {
+		w.hour.Store(&hour)
+	}
+	return week.Reads + hour.Reads
+}
+
+// awaitOtherTip waits for at most an hour, and returns false if ctx ends.
+func awaitOtherTip(ctx context.Context, l *ledger.Ledger, tip chain.Hash) bool {
+	timeout := time.After(time.Hour)
+	for changed := l.Changed(); l.Tip().Tip.Hash == tip; changed = l.Changed() {
+		select {
+		case <-changed:
+		case <-timeout:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (n *Node) diskFacts() health.Disk {
+	d, dir := n.measureDisk()
+	facts := health.Disk{Dir: dir, Free: d.Free, MinFree: d.MinFree, Unknown: d.Unknown, Validators: n.ledger.Final().Validators}
+	if own, err := n.cfg.FS.GetDiskUsage(n.cfg.path("chain")); err == nil {
+		facts.Room = own.AvailBytes - min(own.AvailBytes, d.MinFree)
+	} else {
+		facts.RoomUnknown = true
+	}
+	if g, fills := n.blocks.Growth(facts.Room, n.cfg.Now()); fills && !facts.RoomUnknown {
+		facts.Growth = &g
+	}
+	if week := n.usage.week.Load(); week != nil {
+		facts.Week = *week
+	}
+	facts.Hour = n.usage.hour.Load()
+	if n.ledger.RulesVersion() == chain.PairRules {
+		facts.MaxPace = ledger.MaxPace(&n.cfg.Params)
+	}
+	return facts
+}
