@@ -88,7 +88,7 @@ func checkSignature(t *testing.T, out, key string) {
 func checkDebContents(t *testing.T, deb string) {
 	root := t.TempDir()
 	output(t, "dpkg-deb", "-x", deb, root)
-	for pattern, dir := range map[string]string{"*.service": "usr/lib/systemd/system", "../docs/*.md": "usr/share/doc/lp2pnode/docs"} {
+	for pattern, dir := range map[string]string{"*.service": "usr/lib/systemd/system", "*.timer": "usr/lib/systemd/system", "../docs/*.md": "usr/share/doc/lp2pnode/docs"} {
 		files, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, file := range files {
 			only(t, filepath.Join(root, dir), filepath.Base(file))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -66,7 +67,7 @@ func (l *Lock) checkOwnerOf(source *Lock) error {
 	for _, name := range names {
 		table, err := l.fs.Stat(l.fs.PathJoin(source.database(), name))
 		if err == nil && pebbledb.IsTable(name) && !safefile.SameOwner(dir, table) {
-			return fmt.Errorf("the files in %s belong to another user than %s, and would keep their owner: first run chown -R --reference=%[2]s %[1]s", source.dir, l.dir)
+			return &nodeerr.OwnerError{Backup: source.dir, Dir: l.dir}
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
@@ -132,9 +134,21 @@ func TestMoveRefusesTablesOfAnotherUser(t *testing.T) {
 	succeed(t, os.Chown(tablesIn(backup)[1], 4711, 4711))
 	lock := must(LockDir(t.TempDir(), vfs.Default))
 	defer lock.Close()
-	if _, err := MoveRestore(t.Context(), lock, backup, c.rules, nil); err == nil || !strings.Contains(err.Error(), "chown -R --reference="+lock.dir+" "+backup) {
-		t.Errorf("want the advice to change the owner, got %v", err)
+	if _, err := MoveRestore(t.Context(), lock, backup, c.rules, nil); !errors.As(err, new(*nodeerr.OwnerError)) {
+		t.Errorf("want an error about the owner, got %v", err)
 	}
+}
+
+// exclusiveLinks holds a lock during each link, because MemFS hangs if it is cloned meanwhile.
+type exclusiveLinks struct {
+	vfs.FS
+	mu *sync.Mutex
+}
+
+func (f exclusiveLinks) Link(from, to string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.FS.Link(from, to)
 }
 
 func TestOneWholeChainSurvivesACrashAtEachStepOfAMove(t *testing.T) {
@@ -144,8 +158,11 @@ func TestOneWholeChainSurvivesACrashAtEachStepOfAMove(t *testing.T) {
 	tip := withTables(t, c, s)
 	must(s.QuickBackup(t.Context(), "/source", nil))
 	crashes := make(chan *vfs.MemFS, 10_000)
-	files := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	linking := exclusiveLinks{mem, new(sync.Mutex)}
+	files := errorfs.Wrap(linking, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			linking.mu.Lock()
+			defer linking.mu.Unlock()
 			crashes <- mem.CrashClone(vfs.CrashCloneCfg{})
 		}
 		return nil

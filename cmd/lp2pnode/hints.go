@@ -54,6 +54,7 @@ var hints = []hint{
 	{hasClientCode(client.CodeUnderpaid), advise("run record --resume all with the same --key, --api and --data-dir"), exitFailure},
 	{hasClientCode(client.CodePaymentRefused), advise("if lp2pnode account shows that it was not paid, run the command again"), exitFailure},
 
+	{hasType[*nodeerr.OwnerError], adviseOwner, exitFailure},
 	{wraps(nodeerr.ErrNoChain), advise("mount its disk, or name another with --data-dir"), exitFailure},
 	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation"), exitFailure},
 	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
@@ -92,6 +93,11 @@ func advise(text string) func(error) string {
 func adviseFee(err error) string {
 	high, _ := errors.AsType[*client.FeeError](err)
 	return fmt.Sprintf("to pay it, pass --fee %d", high.Fee)
+}
+
+func adviseOwner(err error) string {
+	e, _ := errors.AsType[*nodeerr.OwnerError](err)
+	return "first run chown -R --reference=" + shellQuote(e.Dir) + " " + shellQuote(e.Backup)
 }
 
 func adviseChains(err error) string {

@@ -107,6 +107,7 @@ func TestHintsFollowCodesAndTypes(t *testing.T) {
 		exit   int
 	}{
 		{noChain, "; mount its disk, or name another with --data-dir", exitFailure},
+		{&nodeerr.OwnerError{Backup: "incoming", Dir: "data"}, "; first run chown -R --reference=data incoming", exitFailure},
 		{nodeerr.ErrMinerAddress, "; remove --miner-address", exitFailure},
 		{&client.FeeError{Fee: 77}, "; to pay it, pass --fee 77", exitFailure},
 		{&job.Error{Code: job.CodeCannotEmbed, Err: errors.New("large")}, "; leave out --embed", exitUsage},

@@ -15,3 +15,10 @@ var (
 	ErrNoValidators   = errors.New("has no validators, so no block is final")
 	ErrFinalBlock     = errors.New("no rollback removes it")
 )
+
+// OwnerError means that the files of a backup cannot be moved into a data directory, because they would keep their owner.
+type OwnerError struct{ Backup, Dir string }
+
+func (e *OwnerError) Error() string {
+	return "the files in " + e.Backup + " belong to another user than " + e.Dir + ", and would keep their owner"
+}
