@@ -1,7 +1,9 @@
 package store
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"os"
@@ -17,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
@@ -192,55 +195,78 @@ func TestOneWholeChainSurvivesACrashAtEachStepOfAMove(t *testing.T) {
 	}
 }
 
+// addFileRecords adds a pair of blocks to a store, of which the first has 20 records of files.
+func addFileRecords(t *testing.T, c *toy, s *Store) {
+	state, writer := must(s.Tip()), c.address(0)
+	var txs []*chain.Transaction
+	for nonce := must(s.Account(writer)).Nonce; len(txs) < 20; nonce++ {
+		data := fmt.Sprintf(`{"name":"invoice-%07d.pdf","sha256":"%x","size":%d}`, nonce, sha256.Sum256(fmt.Append(nil, nonce)), 20_000+c.rng.IntN(880_000))
+		txs = append(txs, c.rules.Sign(chain.Transaction{Nonce: nonce, Data: data}, c.seeds[0]))
+	}
+	for _, txs := range [][]*chain.Transaction{txs, nil} {
+		h := state.NextHeader(c.address(1), "", state.Tip.Timestamp+500)
+		h.TxCount, h.TxRoot = chain.TxSummary(txs)
+		h.Hash = h.ComputeHash()
+		b := chain.NewBlock(h, txs)
+		_, nodes := state.History().Append(h.Hash[:])
+		state = state.Extend(&h)
+		commit(t, s, Batch{
+			Put:   []NewBlock{{Block: b, Work: state.Work}},
+			Apply: []ConnectedBlock{{Block: b, Diff: must(c.rules.Execute(b, s.Account)), Nodes: nodes}},
+		})
+	}
+}
+
 // With Pebble's sizes divided by 16, a store of 40 MB has the levels of a large one. No backup program stores more
 // than the files that are new.
 func TestGrowthByOnePercentRenewsLittleOfASnapshot(t *testing.T) {
 	tier.Need(t, tier.Long)
-	const blocks, records, nights = 1500, 100, 20
-	c, live := newToy(t, "toy"), t.TempDir()
-	succeed(t, openIn(t, live, c).Close())
-	db := &database{fs: vfs.Default, path: filepath.Join(live, databaseName), log: slog.New(slog.DiscardHandler)}
-	db.DB = must(pebbledb.Open(db.fs, db.path, pebbledb.Options{Tune: func(o *pebble.Options) {
+	const pairs, nights = 7000, 30
+	c, mem := newToy(t, "toy"), vfs.NewMem()
+	succeed(t, open(t, mem, c.rules).Close())
+	db := &database{fs: mem, path: mem.PathJoin(dataDir, databaseName), log: slog.New(slog.DiscardHandler)}
+	db.DB = must(pebbledb.Open(mem, db.path, pebbledb.Options{Tune: func(o *pebble.Options) {
 		db.tune(o, Options{CacheBytes: 8 << 20})
+		o.L0CompactionThreshold = 14 // the middle of those that nodes choose at random
 		o.MemTableSize /= 16
 		o.LBaseMaxBytes = 64 << 20 / 16
 		o.TargetFileSizes[0] = 2 << 20 / 16
 	}}))
-	s, tip := &Store{rules: c.rules, db: db, keys: publicKeys{}}, c.genesis
+	s := &Store{rules: c.rules, db: db, keys: publicKeys{}}
 	defer s.Close()
-	grow := func(count int) {
-		for _, b := range c.chain(t, tip, count, records) {
-			commit(t, s, Batch{Put: []NewBlock{b.entry()}, Apply: []ConnectedBlock{b.applied()}})
-			tip = b
+	type file struct {
+		name string
+		size int64
+	}
+	var shares float64
+	stored := map[file]bool{}
+	for night, growth := 0, pairs; night <= nights; night++ {
+		for range growth {
+			addFileRecords(t, c, s)
 			for db.Metrics().Compact.NumInProgress > 0 { // A real ledger leaves them the time.
 				time.Sleep(time.Millisecond)
 			}
 		}
-	}
-	grow(blocks)
-	var last string
-	var shares float64
-	for night := range nights + 1 {
-		snapshot := t.TempDir()
-		must(s.LinkedBackup(t.Context(), snapshot, nil))
+		tip := must(s.LinkedBackup(t.Context(), "/snapshot", nil))
+		growth = int(tip.Tip.Height) / 2 / 100
 		var all, added int64
-		for _, entry := range must(os.ReadDir(filepath.Join(snapshot, databaseName))) {
-			now := must(os.Stat(filepath.Join(snapshot, databaseName, entry.Name())))
-			all += now.Size()
-			if before, err := os.Stat(filepath.Join(last, databaseName, entry.Name())); err != nil || !os.SameFile(before, now) {
-				added += now.Size()
+		for _, name := range must(mem.List("/snapshot/chain")) {
+			f := file{name, must(mem.Stat("/snapshot/chain/" + name)).Size()}
+			all += f.size
+			if !stored[f] || !pebbledb.IsTable(name) {
+				added += f.size
 			}
+			stored[f] = true
 		}
+		succeed(t, mem.RemoveAll("/snapshot"))
 		if night > 0 {
 			shares += float64(added) / float64(all)
 		}
 		t.Logf("%d of %d KiB are new", added>>10, all>>10)
-		last = snapshot
-		grow(int(tip.Height) / 100)
 	}
-	if mean := 100 * shares / nights; mean > 12 {
-		t.Errorf("want at most 12 %% of the store to be new on average, got %.1f %%", mean)
-	} else {
-		t.Logf("%.1f %% are new on average", mean)
+	mean := 100 * shares / nights
+	t.Logf("%.1f %% are new on average", mean)
+	if mean > 12 {
+		t.Error("want at most 12 %")
 	}
 }
