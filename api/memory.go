@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -23,11 +22,12 @@ const (
 
 // heapLimit returns the heap size of the profile or of GOMEMLIMIT. In a program that sets no
 // limit, it is half of the memory.
-func heapLimit() int64 { return min(debug.SetMemoryLimit(-1), int64(defaults.Memory()/2)) }
+func heapLimit() int64 { return min(defaults.HeapBesideCache(), int64(defaults.Memory()/2)) }
 
 // memoryLimiter bounds the bytes that requests use at a time. Requests get their bytes in the order of
 // arrival. One address gets at most a share of the capacity, and a request that needs more than
-// that counts as the whole share, so it passes once it is alone. It is safe for concurrent use.
+// that counts as the whole share, so it passes once it is alone. One lookup at a time may exceed both
+// limits, because slow readers at two addresses can hold everything else. It is safe for concurrent use.
 type memoryLimiter struct {
 	capacity, share int64
 
@@ -36,6 +36,7 @@ type memoryLimiter struct {
 	usedBy  map[netip.Addr]int64  // guarded by mu
 	holders map[*reservation]bool // guarded by mu
 	waiting []*reservation        // oldest first; guarded by mu
+	beyond  *reservation          // the lookup that may exceed the limits, or nil; guarded by mu
 }
 
 func newMemoryLimiter(capacity int64) *memoryLimiter {
@@ -48,6 +49,8 @@ type reservation struct {
 	limiter *memoryLimiter
 	from    netip.Addr
 	wait    time.Duration // for memory, at most
+
+	isLookup bool // it is for a single record, so its response is small; set before it grows
 
 	// The limiter's mu guards these.
 	bytes    int64
@@ -167,6 +170,13 @@ func (l *memoryLimiter) grant() {
 		r.wanted = 0
 		close(r.granted)
 	}
+	if i := slices.IndexFunc(l.waiting, func(r *reservation) bool { return r.isLookup && r.wanted > 0 }); i >= 0 && l.beyond == nil {
+		r := l.waiting[i]
+		l.set(r, r.wanted)
+		r.wanted = 0
+		close(r.granted)
+		l.beyond = r
+	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool { return r.wanted == 0 })
 }
 
@@ -194,6 +204,9 @@ func (l *memoryLimiter) set(r *reservation, bytes int64) {
 	l.used += bytes - r.bytes
 	l.usedBy[r.from] += bytes - r.bytes
 	r.bytes = bytes
+	if l.beyond == r && bytes <= transferBytes {
+		l.beyond = nil
+	}
 	if l.usedBy[r.from] == 0 {
 		delete(l.usedBy, r.from)
 	}
@@ -235,6 +248,14 @@ func memoryOf(ctx context.Context) requestMemory {
 // reserve waits until a request may use so many bytes for its work. Handlers call it before they
 // decode a body or read from the store, and after any long wait.
 func reserve(ctx context.Context, bytes int64) error { return memoryOf(ctx).work.grow(ctx, bytes) }
+
+// reserveForLookup is reserve for a request whose answer is one record, or the few about one document.
+func reserveForLookup(ctx context.Context, bytes int64) error {
+	if work := memoryOf(ctx).work; work != nil {
+		work.isLookup = true
+	}
+	return reserve(ctx, bytes)
+}
 
 func (m requestMemory) release() {
 	m.body.shrink(0)

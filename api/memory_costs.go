@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"sync"
@@ -24,6 +25,41 @@ const (
 	recordsCost     = 6 << 20 // for a page of records, whose texts the store returns in full
 	headersCost     = 4 << 20 // for the largest page of headers
 )
+
+// reserveForRecords reserves the memory to read and encode a page of records.
+func reserveForRecords(ctx context.Context, n *node.Node, q store.RecordQuery, wholeTexts bool) error {
+	count := int64(q.Limit)
+	if q.ID != nil {
+		count = 1
+	}
+	largest := 6*int64(n.Rules().Params.MaxDataBytes) + 1<<10 // with each byte escaped
+	cost := min(3*count*largest, recordsCost)
+	if wholeTexts {
+		cost *= 2 // for their JSON
+	}
+	isLookup := !q.All && (count == 1 || !wholeTexts)
+	if isLookup {
+		return reserveForLookup(ctx, blockCost(n)+cost)
+	}
+	return reserve(ctx, blockCost(n)+cost)
+}
+
+// keepForRecords gives back what a page of records does not need while it is encoded and sent.
+func keepForRecords(ctx context.Context, records []store.Record) {
+	var bytes int64
+	for _, r := range records {
+		bytes += 4*int64(len(r.Transaction.Raw())) + 1<<10 // its text, and JSON in a buffer that doubles
+	}
+	memoryOf(ctx).work.shrink(bytes)
+}
+
+// reserveForRoute reserves the routeCost of an operation.
+func reserveForRoute(ctx context.Context, o *huma.Operation, cost int64) error {
+	if o.OperationID == "transaction" {
+		return reserveForLookup(ctx, cost)
+	}
+	return reserve(ctx, cost)
+}
 
 // routeCost returns the memory that is reserved before the handler of an operation runs.
 func routeCost(n *node.Node, o *huma.Operation) int64 {

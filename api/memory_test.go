@@ -147,7 +147,7 @@ func TestLargeRequestsAreRefusedWhileTheMemoryIsInUse(t *testing.T) {
 		{"GET /v1/pool", "", s.limits.work, true},
 		{"GET /v1/records", "", s.limits.work, true},
 		{"GET /v1/events", "", s.limits.work, true},
-		{"GET /v1/transactions/" + tx.ID().String() + "/receipt", "", s.limits.work, true},
+		{"GET /v1/records?subject=a&whole_texts=true", "", s.limits.work, true},
 		{"POST /v1/explain", "{}", s.limits.work, true},
 		{"POST /v1/blocks", "{}", s.limits.work, true},
 		{"POST /v1/receipts/verify", "{}", s.limits.work, true},

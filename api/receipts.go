@@ -77,7 +77,7 @@ func (h *handlers) chooseReceipt(ctx context.Context, in *receiptInput) (*chain.
 
 // makeReceipt returns the receipt of a transaction once there is memory for it.
 func (h *handlers) makeReceipt(ctx context.Context, id chain.Hash) (*chain.Receipt, error) {
-	if err := reserve(ctx, h.receiptCost()); err != nil {
+	if err := reserveForLookup(ctx, h.receiptCost()); err != nil {
 		return nil, err
 	}
 	return h.node.Ledger().Receipt(id)

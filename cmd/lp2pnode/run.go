@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -79,7 +79,7 @@ func runNode(ctx context.Context, c *cli) error {
 		return err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(o.heap)
+		defaults.LimitHeap(o.heap, o.node.CacheSize, o.memory)
 	}
 	o.node.Logger = log.Logger
 	if err := o.setEditedGenesisAside(log.Logger); err != nil {

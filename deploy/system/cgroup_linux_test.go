@@ -13,7 +13,7 @@ import (
 
 // memoryGroup makes a cgroup (version 2 or 1) with a memory limit. It skips the test if that
 // is not allowed.
-func memoryGroup(t *testing.T, bytes int) string {
+func memoryGroup(t testing.TB, bytes int) string {
 	t.Helper()
 	raw, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -48,7 +48,7 @@ func quarterProcessorGroup(t *testing.T, memory string) string {
 	return group
 }
 
-func newGroup(t *testing.T, parent string) string {
+func newGroup(t testing.TB, parent string) string {
 	t.Helper()
 	group, err := os.MkdirTemp(parent, "lp2ptest")
 	if err != nil {
@@ -62,7 +62,7 @@ func newGroup(t *testing.T, parent string) string {
 	return group
 }
 
-func setLimit(t *testing.T, group, file string, limit any) {
+func setLimit(t testing.TB, group, file string, limit any) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(group, file), fmt.Append(nil, limit), 0o600); err != nil {
 		t.Skipf("no limit can be set on a cgroup here: %v", err)

@@ -61,7 +61,7 @@ func FindProfile(name string) (Profile, error) {
 
 // Heap returns the bytes above which garbage is collected more often. The other half of the memory
 // is for the program, for the kernel's buffers, and for what the database allocates outside the
-// heap, which is 40 MiB while catching up.
+// heap in a build with cgo, which is 40 MiB while catching up. LimitHeap adds the cache in other builds.
 func (p Profile) Heap(memory uint64) int64 { return int64(min(uint64(p.MaxHeap), memory/2)) }
 
 // SyncAhead returns how many bytes of blocks a node fetches ahead. A byte of blocks takes up to

@@ -1,0 +1,30 @@
+package defaults
+
+import (
+	"runtime/debug"
+	"sync/atomic"
+)
+
+// heapLimit returns the limit of the Go heap for a process whose store has a cache of so many bytes, given the result
+// of Profile.Heap. Without cgo, Pebble keeps its cache in that heap, and a limit that does not count it would keep the
+// collector busy for good. What the limit leaves of the memory is for the program's file and the kernel.
+func heapLimit(heap, cache int64, memory uint64, cacheIsInHeap bool) int64 {
+	if !cacheIsInHeap {
+		return heap
+	}
+	left := min(max(memory/8, 128*mib), memory/2)
+	return max(heap, min(heap+cache, int64(memory-left)))
+}
+
+// cacheInLimit is the part of the process's heap limit that LimitHeap has added for the cache.
+var cacheInLimit atomic.Int64
+
+// LimitHeap sets the limit of the Go heap for a store with a cache of so many bytes. heap is from Profile.Heap.
+func LimitHeap(heap, cache int64, memory uint64) {
+	limit := heapLimit(heap, cache, memory, cacheIsInHeap)
+	cacheInLimit.Store(limit - heap)
+	debug.SetMemoryLimit(limit)
+}
+
+// HeapBesideCache returns the limit of the Go heap without what LimitHeap has added for the cache.
+func HeapBesideCache() int64 { return debug.SetMemoryLimit(-1) - cacheInLimit.Load() }

@@ -1,0 +1,34 @@
+package defaults
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+func TestHeapLimitCountsTheCacheWithinTheMemory(t *testing.T) {
+	for _, c := range []struct{ memory, cache, want int64 }{ // in MiB
+		{128, 8, 64},
+		{512, 8, 152},
+		{8192, 64, 208},
+		{8192, 256, 400},
+		{1024, 2048, 896},
+		{8192, 16_384, 7168},
+	} {
+		memory := uint64(c.memory * mib)
+		heap := Laptop.Heap(memory)
+		if got := heapLimit(heap, c.cache*mib, memory, true); got != c.want*mib {
+			t.Errorf("%+v: got %d MiB", c, got/mib)
+		}
+		if got := heapLimit(heap, c.cache*mib, memory, false); got != heap {
+			t.Errorf("%+v with cgo: got %d MiB", c, got/mib)
+		}
+	}
+}
+
+func TestRequestsGetNoPartOfTheCache(t *testing.T) {
+	defer LimitHeap(debug.SetMemoryLimit(-1), 0, 8192*mib)
+	LimitHeap(144*mib, 256*mib, 8192*mib)
+	if got := HeapBesideCache(); got != 144*mib {
+		t.Errorf("got %d MiB", got/mib)
+	}
+}
