@@ -18,6 +18,8 @@ const (
 	minUsagePause = 2 * time.Second
 	pausePerRead  = 50 * time.Millisecond
 	maxUsagePause = 10 * time.Minute
+	// firstUsageWait is how long the first call of Node.Usage may measure.
+	firstUsageWait = 500 * time.Millisecond
 )
 
 // Usage says what fills a node's disk. The growth is an estimate from the stored blocks of the last week.
@@ -29,8 +31,10 @@ type Usage struct {
 	Pace          time.Duration      // Config.Pace
 }
 
-// Usage returns the size and growth of the store. It does not block: Run measures the growth in the background.
+// Usage returns the size and growth of the store. Run measures the growth in the background. Only the first call may
+// block, for half a second, and the growth is 0 until a measurement has ended.
 func (n *Node) Usage() Usage {
+	n.usage.measureFirst(n)
 	disk := n.diskFacts()
 	u := Usage{GrowthPerDay: uint64(disk.Week.BytesPerDay), DaysLeft: disk.DaysLeft(), Pace: n.cfg.Pace}
 	if m, ok := n.store.Metrics(); ok {
@@ -54,17 +58,32 @@ func (n *Node) Notes() []Check {
 type usageWatch struct {
 	week atomic.Pointer[usage.Sample]
 	hour atomic.Pointer[usage.Sample] // nil unless the disk is filling within a week
+
+	isAsked atomic.Bool // measureFirst has run
 }
 
 // run measures again whenever the chain has grown, and each hour, until ctx ends.
 func (w *usageWatch) run(ctx context.Context, n *Node) {
-	for {
+	for sleep(ctx, minUsagePause) {
+		if n.net.Sync().MustCatchUp() { // The result would be wrong, and the download needs the memory.
+			continue
+		}
 		tip := n.ledger.Tip().Tip
 		reads := w.measure(ctx, n, tip.Height)
-		if !sleep(ctx, min(minUsagePause+time.Duration(reads)*pausePerRead, maxUsagePause)) || !awaitOtherTip(ctx, n.ledger, tip.Hash) {
+		if !sleep(ctx, min(time.Duration(reads)*pausePerRead, maxUsagePause)) || !awaitOtherTip(ctx, n.ledger, tip.Hash) {
 			return
 		}
 	}
+}
+
+// measureFirst serves a caller that comes before run has a sample, which leaves the start of the node alone.
+func (w *usageWatch) measureFirst(n *Node) {
+	if w.week.Load() != nil || w.isAsked.Swap(true) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), firstUsageWait)
+	defer cancel()
+	w.measure(ctx, n, n.ledger.Tip().Tip.Height)
 }
 
 // measure keeps the last samples after an error. A reorg passes, and the store reports its damage itself.
