@@ -31,7 +31,13 @@
 #                                 deploy/binary.sh and set LP2P_DOCKERFILE to
 #                                 deploy/Dockerfile.binary
 
+# Docker's default log grows without a limit.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 10m, max-file: "5"}
+
 x-node: &node
+  logging: *logging
   image: ${LP2P_IMAGE:-lp2pnode}
   pull_policy: never # setup builds it
   restart: unless-stopped
@@ -183,6 +189,7 @@ services:
   # http://127.0.0.1:9090/alerts what is wrong.
   prometheus:
     image: prom/prometheus:v2.53.4
+    logging: *logging
     profiles: [monitoring]
     restart: unless-stopped
     networks: [ledger]
@@ -194,6 +201,7 @@ services:
 
   grafana:
     image: grafana/grafana:11.6.0
+    logging: *logging
     profiles: [monitoring]
     restart: unless-stopped
     networks: [ledger]

@@ -27,7 +27,9 @@ const module = "github.com/lp2pnode/lp2pnode"
 var packages = []struct{ path, purpose, imports string }{
 	{"chain/canonical", "canonical JSON (RFC 8785)", ""},
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
-	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
+	{"internal/sigsum", "checks many Ed25519 signatures of few senders at once", ""},
+	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle internal/sigsum"},
+	{"internal/sigbatch", "checks the signatures of many headers or certificates together", "chain internal/sigsum"},
 	{"internal/abbrev", "abbreviations of hashes and addresses, and the search for their full values", "chain"},
 	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical internal/abbrev"},
 	{"internal/records/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
@@ -46,7 +48,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/newfile", "writes a file completely or not at all; forwards to `internal/safefile`", "internal/safefile internal/safefile/datadir"},
 	{"internal/pebbledb", "Pebble's faults and damage, for the store and for applications", "internal/safefile internal/safefile/datadir"},
 	{"internal/problems", "codes and sentences that the node, its API and doctor share", ""},
-	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/abbrev internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
+	{"chain/store", "blocks, accounts and indexes on disk", "internal/sigbatch chain chain/canonical chain/merkle chain/record internal/abbrev internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
 	{"chain/ledger/internal/pairs", "when a validator produces a pair of blocks, as a pure state machine", "chain"},
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/ledger/internal/pairs chain/mempool chain/merkle chain/store"},
@@ -55,8 +57,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/envproxy", "names the variable that has sent a failed request to a forward proxy", ""},
 	{"internal/wsproxy", "finds the forward proxy for a WebSocket address", "internal/envproxy"},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
-	{"p2p/sync", "catching up with peers that have a better chain", "chain p2p/reputation"},
-	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync internal/netif internal/wsproxy"},
+	{"p2p/sync", "catching up with peers that have a better chain", "chain internal/sigbatch p2p/reputation"},
+	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync internal/netif internal/sigbatch internal/wsproxy"},
 	{"internal/signer", "signs with a key that may be outside the program", "chain"},
 	{"bootstrap/internal/responder", "what an mDNS service sends and when, as a pure state machine", ""},
 	{"bootstrap", "finding and keeping peers", "chain/canonical internal/safefile/datadir internal/netif internal/wsproxy bootstrap/internal/responder internal/signer"},
@@ -65,8 +67,9 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical chain/input node/members p2p p2p/reputation"},
 	{"node/internal/clockpath", "finds the slowest clock on the path to each validator", "chain chain/canonical p2p"},
 	{"node/internal/blockwatch", "notices conflicting blocks, and growth that will fill the disk", "chain"},
+	{"node/internal/usage", "estimates how fast a chain grows, and why", "chain internal/sigbatch"},
 	{"node/internal/condition", "each reason to distrust a node, with its code and its effects", "internal/problems"},
-	{"node/internal/health", "turns the facts of a node into checks and warnings", "chain node/internal/blockwatch node/internal/clockpath node/internal/condition p2p"},
+	{"node/internal/health", "turns the facts of a node into checks and warnings", "chain node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/usage p2p"},
 	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/internal/health node/inuse node/newfile"},
 	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
 	{"node/internal/producer", "the state of the miner's goroutine", "chain chain/ledger miner node/internal/clockpath node/internal/finalizer p2p"},
@@ -79,7 +82,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/openchain", "hands out and fetches the genesis file of an open chain", "bootstrap chain chain/canonical chain/input internal/defaults p2p"},
 	{"node/internal/hashlimit", "limits a fast new miner to the hash rate of the others", "chain chain/canonical chain/input chain/store internal/safefile/datadir miner"},
 	{"internal/token", "bearer tokens, also named ones that can be revoked", "chain/input internal/safefile"},
-	{"node", "assembles and runs a node", "internal/problems bootstrap chain chain/canonical chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/openchain internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/hashlimit node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif internal/logqueue"},
+	{"node", "assembles and runs a node", "node/internal/usage internal/problems bootstrap chain chain/canonical chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/openchain internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/hashlimit node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif internal/logqueue"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
@@ -151,7 +154,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "cmd/internal/audit/reconcile", "node/internal/condition", "node/internal/health", "internal/problems"}
+	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "cmd/internal/audit/reconcile", "node/internal/condition", "node/internal/health", "internal/problems", "internal/sigsum"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -255,7 +255,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 			return nil, err
 		}
 		return answer(ctx, r, &o, func() (*O, error) {
-			if err := reserve(ctx, cost); err != nil {
+			if err := reserveForRoute(ctx, &o, cost); err != nil {
 				return nil, err
 			}
 			out, err := handle(ctx, in)

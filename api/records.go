@@ -84,11 +84,7 @@ func (h *handlers) findRecords(ctx context.Context, in *findInput) (*output[clie
 
 func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery, wholeTexts bool) (client.RecordPage, error) {
 	code, behind := h.node.Behind(ctx)
-	cost := blockCost(h.node) + recordsCost
-	if wholeTexts {
-		cost += recordsCost // for their JSON
-	}
-	if err := reserve(ctx, cost); err != nil {
+	if err := reserveForRecords(ctx, h.node, q, wholeTexts); err != nil {
 		return client.RecordPage{}, err
 	}
 	settled := h.node.Ledger().Final().Height // before the records, so that both hold for them
@@ -104,6 +100,7 @@ func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery, wholeTex
 	if !wholeTexts {
 		page.Records = convert(page.Records, truncateEntry)
 	}
+	keepForRecords(ctx, found.Records)
 	if found.Next != nil {
 		page.Next = fmt.Sprintf("%d:%d", found.Next.Height, found.Next.Index)
 	}

@@ -122,7 +122,7 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 
 // advance replays heights until enough reports true. It returns errNoBlocks at a height without blocks.
 func (r *replay) advance(ctx context.Context, enough func() bool) error {
-	for at := range r.load {
+	for at := range r.loadSigned {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (r *replay) complete(ctx context.Context, tip uint64) error {
 	return r.finish(ctx)
 }
 
-// loaded has all blocks at one height, each checked by itself.
+// loaded has all blocks at one height, each checked by itself. Only loadSigned checks all their signatures.
 type loaded struct {
 	blocks []NewBlock
 	err    error
@@ -158,10 +158,11 @@ func (r *replay) load(yield func(loaded) bool) {
 	var loading sync.WaitGroup
 	defer loading.Wait()
 	var ahead []chan loaded
+	unsigned := r.withoutSignatures()
 	for height := r.height; ; height++ {
 		done := make(chan loaded, 1)
 		loading.Go(func() {
-			blocks, err := r.loadHeight(height)
+			blocks, err := unsigned.loadHeight(height)
 			done <- loaded{blocks, err}
 		})
 		if ahead = append(ahead, done); len(ahead) < 2*runtime.GOMAXPROCS(0) {
@@ -174,21 +175,24 @@ func (r *replay) load(yield func(loaded) bool) {
 	}
 }
 
-func (r *replay) loadHeight(height uint64) ([]NewBlock, error) {
-	infos, err := r.at(height)
+func (v view) loadHeight(height uint64) ([]NewBlock, error) {
+	infos, err := v.at(height)
 	if err != nil {
 		return nil, err
 	}
 	blocks := make([]NewBlock, len(infos))
 	for i, info := range infos {
-		b, err := r.block(info.Header.Hash)
+		b, err := v.block(info.Header.Hash)
 		if err != nil {
 			return nil, err
 		}
-		if err := r.rules.VerifyTransactions(b.Transactions); err != nil {
+		blocks[i] = NewBlock{Block: b, Seen: info.Seen, Source: info.Source}
+		if len(b.Transactions) < ownSumFrom {
+			continue
+		}
+		if err := v.rules.VerifyTransactions(b.Transactions); err != nil {
 			return nil, damaged(hashKey(bodyRow, b.Hash), "%v", err)
 		}
-		blocks[i] = NewBlock{Block: b, Seen: info.Seen, Source: info.Source}
 	}
 	return blocks, nil
 }

@@ -103,7 +103,8 @@ func (o *options) settings() []setting {
 		{"min-fee", "AMOUNT", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"record-rate", "BYTES", "0", "On a chain with organisations, limit records to this many bytes per second, shared equally among the organisations. All validators have to set it. Use 0 for no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
-		{"blocks-per-slot", "N", "0", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. Use 0 for one full block or up to five smaller ones, and 1 to spare the disks of small devices. All validators have to set it.", integer(0, 1000, func(count uint64) { n.BlocksPerSlot = count })},
+		{"blocks-per-slot", "N", "0", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. Use 0 for one full block or up to five smaller ones. All validators have to set it. To spare disks, prefer --pace.", integer(0, 1000, func(count uint64) { n.BlocksPerSlot = count })},
+		{"pace", "DURATION", "0s", "Under rules 2, keep this time between small pairs of blocks, once a burst of 1,000 is used up. It can be up to five slots, and makes a busy ledger smaller and its receipts slower. Backlogs and governance do not wait. All validators have to set it.", text(o.setPace)},
 		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", field{kindAddresses, o.setAPI}},
 		{"hosts", "NAME", "", "Accept API requests for this host name, such as a proxy's. IP addresses and localhost are always accepted.", list(&o.apiHosts, checkHostName)},
 		{"cors-origins", "ORIGIN", "", "Let web pages of this origin, such as https://app.example.org, call the API. They have at most the rights of a reading token.", list(&o.access.origins, checkOrigin)},
@@ -262,6 +263,11 @@ func (o *options) setMaxHashrate(s string) error {
 	}
 	o.node.MaxHashrate = rate
 	return nil
+}
+
+func (o *options) setPace(s string) (err error) {
+	o.node.Pace, err = input.Duration(s)
+	return err
 }
 
 func (o *options) setBlockData(s string) error {

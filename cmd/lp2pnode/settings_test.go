@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -49,7 +50,7 @@ func samples(t *testing.T) map[string]string {
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
 		"node-key-agent": "validator@ledger",
 		"cors-origins":   "https://app.example.org",
-		"trust":          strings.Repeat("ab", 32), "record-rate": "11", "blocks-per-slot": "12", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
+		"trust":          strings.Repeat("ab", 32), "record-rate": "11", "blocks-per-slot": "12", "pace": "1s", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
 	}
 }
 
@@ -102,7 +103,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
 		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,
-		"record-rate": n.RecordRate == 11, "blocks-per-slot": n.BlocksPerSlot == 12, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
+		"record-rate": n.RecordRate == 11, "blocks-per-slot": n.BlocksPerSlot == 12, "pace": n.Pace == time.Second, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
 		"cors-origins": len(o.access.origins) == 1, "node-key-agent": n.NodeSigner != nil, "debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
 	} {
 		if !ok {

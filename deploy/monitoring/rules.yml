@@ -153,7 +153,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "blocks will fill the disk of {{ $labels.instance }} within a week"
-          description: "`lp2pnode doctor` gives the growth and each producer's share."
+          description: "`lp2pnode doctor` gives the growth, its cause, and what to do."
+      - alert: DiskFullInHalfAYear
+        expr: lp2pnode_disk_full_in_seconds < 183 * 24 * 3600
+        for: 6h
+        labels: {severity: info}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }}"
+          description: "`lp2pnode status` says what fills it, and what to do."
       - alert: NodeNeedsAttention
         # It covers each code that no alert above does, including those of later releases.
         expr: |
