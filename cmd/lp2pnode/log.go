@@ -42,6 +42,9 @@ func newLogger(ctx context.Context, out io.Writer, o *options) *logger {
 	log.SetFlags(0)
 	log.SetOutput(libraryLog{l.Logger})
 	processOf(ctx).useFormatOf(l)
+	if warning := o.env.timeZoneWarning(); warning != "" {
+		l.Warn(warning)
+	}
 	return l
 }
 

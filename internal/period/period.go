@@ -17,6 +17,9 @@ var form = regexp.MustCompile(`^(\d{4})(?:-(\d\d?)(?:-(\d\d?)(?:[T ](\d\d?):(\d\
 
 // Parse reads a year, a month, a day or a time: 2026, 2026-03, 2026-03-31, 2026-03-31 14:30, or RFC
 // 3339. A text without a zone is in zone. Fractions of a second name a millisecond.
+//
+// The period includes every instant with such a local time, so it spans both passes of a time that the
+// clocks repeat. It is empty if they skip the time.
 func Parse(text string, zone *time.Location) (Period, error) {
 	wrong := fmt.Errorf("want a date like 2026-03-31 or 2026-03, or a time like 2026-03-31T14:30:00Z; got %.60q", text)
 	parts := form.FindStringSubmatch(strings.ToUpper(text))
@@ -33,7 +36,7 @@ func Parse(text string, zone *time.Location) (Period, error) {
 			last = i
 		}
 	}
-	if t := date(units, time.UTC); [7]int{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second(), units[6]} != units {
+	if t := date(units); [7]int{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second(), units[6]} != units {
 		return Period{}, fmt.Errorf("the calendar has no %.60q: write year, month and day, like 2026-03-31", text)
 	}
 	if parts[8] != "" {
@@ -41,16 +44,14 @@ func Parse(text string, zone *time.Location) (Period, error) {
 	} else if parts[9] != "" {
 		zone = offset(parts[9])
 	}
-	start := date(units, zone)
-	if length := [7]time.Duration{4: time.Minute, 5: time.Second, 6: time.Millisecond}[last]; length > 0 {
-		return Period{start, start.Add(length)}, nil
-	}
+	start := date(units)
 	units[last]++
-	return Period{start, date(units, zone)}, nil
+	return Period{firstFrom(start, zone), endBefore(date(units), zone)}, nil
 }
 
-func date(u [7]int, zone *time.Location) time.Time {
-	return time.Date(u[0], time.Month(u[1]), u[2], u[3], u[4], u[5], u[6]*1e6, zone)
+// date returns a reading of the clock, as a time in UTC.
+func date(u [7]int) time.Time {
+	return time.Date(u[0], time.Month(u[1]), u[2], u[3], u[4], u[5], u[6]*1e6, time.UTC)
 }
 
 // offset reads +HH:MM or -HHMM. A space is the + of a URL in which it was not escaped.

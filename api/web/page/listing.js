@@ -6,6 +6,7 @@ import { fill, h, setText, throttled, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, count, plural, recordSummary } from "./format.js";
 import { isOverdue, noRecord, statusTag } from "./history.js";
 import { trimValue } from "./input.js";
+import { firstInstant, lastInstant } from "./period.js";
 import { senderLink } from "./senders.js";
 import { traits } from "./traits.js";
 import { errorMessage, hasReceipt, moment, saveAs, table } from "./ui.js";
@@ -29,9 +30,9 @@ const NO_FILTERS = { prefix: "", from: "", since: "", until: "" };
  * @returns {Promise<RecordPage>}
  */
 function ask({ prefix, from, since, until, noLogBatches }, place, limit, signal) {
-  const time = (/** @type {string} */ day, /** @type {string} */ clock) => day && new Date(`${day}T${clock}`).toISOString();
+  const time = (/** @type {string} */ day, /** @type {typeof firstInstant} */ instant) => day && new Date(instant(day)).toISOString();
   const query = {
-    prefix, from, since: time(since, "00:00"), until: time(until, "23:59:59.999"), no_log_batches: noLogBatches ? "true" : "",
+    prefix, from, since: time(since, firstInstant), until: time(until, lastInstant), no_log_batches: noLogBatches ? "true" : "",
     ...place, limit: String(limit),
   };
   return get("/v1/records?" + new URLSearchParams(Object.entries(query).filter(([, value]) => value !== "")), signal);

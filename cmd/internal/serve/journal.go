@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -15,9 +15,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
-
-// keepFor is how long the journal keeps a request key after its record is made.
-const keepFor = 7 * 24 * time.Hour
 
 // journal keeps the request keys. The open and the recent ones are in its file and in memory, and a sweep
 // moves the recent ones to its tables. The last entry of a key in the file counts, and the tables count only
@@ -27,6 +24,7 @@ type journal struct {
 	tables     *keytable.Set
 	sweepDue   chan struct{} // holds one
 	compactDue chan struct{} // holds one
+	chainTime  atomic.Int64  // of the latest settled block that is known, in Unix seconds; 0 if none is
 
 	mu        sync.Mutex // guards all below
 	file      *safefile.Locked
@@ -37,9 +35,6 @@ type journal struct {
 	recent    map[chain.Hash]keytable.Record // the keys that were finished or freed since the last sweep
 	owners    map[chain.Hash]chain.Hash      // the key of each id in recent
 }
-
-// oldest returns the time of the oldest records whose keys still count, in Unix seconds.
-func (j *journal) oldest() int64 { return j.now().Add(-keepFor).Unix() }
 
 // set makes an entry the last one of its key. The caller holds mu.
 func (j *journal) set(e entry) {
@@ -52,7 +47,7 @@ func (j *journal) set(e entry) {
 	case !e.Transaction.IsZero():
 		j.open[e.Request] = e
 	default: // this hides a lost record that the key may have in the tables
-		j.recent[e.Request] = keytable.Record{Key: e.Request, Time: j.now().Unix()}
+		j.recent[e.Request] = keytable.Record{Key: e.Request, Time: j.date()}
 	}
 }
 
@@ -127,13 +122,13 @@ type claim struct{ key, id chain.Hash }
 var errTaken = errors.New("the record belongs to another request key")
 
 // finish gives request keys their records, in one write, and returns an error or nil for each. The
-// entries may get lost: the next start finds a record by its key's transaction.
+// entries may get lost: the next start finds a record by its key's transaction. Call observeBlock first.
 func (j *journal) finish(claims ...claim) []error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	errs := make([]error, len(claims))
 	lines := make([]byte, 0, finishedLineBytes*len(claims))
-	now := j.now().Unix()
+	now := j.date()
 	for i, c := range claims {
 		errs[i] = j.checkOwner(c)
 		var entries []entry

@@ -292,6 +292,7 @@ func TestManyKeysCauseASweepAndExpireFromTheDisk(t *testing.T) {
 	cfg.now = func() time.Time { return time.Unix(sampleTime+1, 0).Add(keepFor) }
 	j = mustOpen(t, path, cfg)
 	defer maintain(j)()
+	j.observeBlock(uint64(cfg.now().UnixMilli()))
 	nodetest.Await(t, "an empty journal", func() bool {
 		names, _ := cfg.disk.List(path + tablesSuffix)
 		left, _ := j.state()

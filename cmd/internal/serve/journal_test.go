@@ -108,12 +108,14 @@ func TestRequestKeyIsKeptForSevenDays(t *testing.T) {
 	cfg.now = func() time.Time { return now }
 	j := mustOpen(t, path, cfg)
 	reopen := func() {
+		j.observeBlock(uint64(now.UnixMilli()))
 		check(t, j.sweep())
 		check(t, j.tables.Compact(t.Context(), j.oldest()))
 		_, err := j.file.WriteString("0123") // a crash has cut this line
 		check(t, err)
 		check(t, j.close())
 		j = mustOpen(t, path, cfg)
+		j.observeBlock(uint64(now.UnixMilli()))
 	}
 	old, open, refused, later := chain.Hash{1}, chain.Hash{2}, chain.Hash{3}, chain.Hash{4}
 	for _, key := range []chain.Hash{old, open, refused} {

@@ -93,6 +93,7 @@ func (rec *recorder) start(ctx context.Context, count func()) (wait func()) {
 		rec.launch(&request{key: e.Request, digest: e.Digest, data: e.Transaction.Data, earlier: e.Transaction.Transaction})
 	}
 	rec.running.Go(func() { rec.journal.maintain(ctx) })
+	rec.running.Go(func() { rec.followChainTime(ctx) })
 	return func() {
 		rec.mu.Lock()
 		rec.launch = nil

@@ -38,7 +38,7 @@ func (rec *recorder) send(ctx context.Context, group ...*request) {
 				records[i] = recorded{at.ID, client.Location{Height: at.Height, Index: at.Index, Block: at.Block}, hooks[i].Final}
 			}
 		}
-		rec.finish(group, records) // a final record does not wait for the others; an error comes up again below
+		rec.finish(ctx, group, records) // a final record does not wait for the others; an error comes up again below
 	}
 	results, _ := rec.sender.Send(sendhook.With(ctx, hooks...), client.SendOptions{Progress: progress}, txs...) // each result has its error
 	for i, sent := range results {
@@ -46,7 +46,7 @@ func (rec *recorder) send(ctx context.Context, group ...*request) {
 			records[i] = recorded{sent.Transaction.ID(), sent.Location, hooks[i].Final}
 		}
 	}
-	for i, err := range rec.finish(group, records) {
+	for i, err := range rec.finish(ctx, group, records) {
 		r, sent := group[i], results[i]
 		if r.hasEnded() {
 			continue
@@ -65,16 +65,24 @@ func (rec *recorder) send(ctx context.Context, group ...*request) {
 
 // finish ends the open requests whose element of records has an id. For each request, it returns
 // why the journal does not take its record, or nil.
-func (rec *recorder) finish(group []*request, records []recorded) []error {
+func (rec *recorder) finish(ctx context.Context, group []*request, records []recorded) []error {
 	claims := make([]claim, 0, len(group))
 	indexes := make([]int, 0, len(group))
+	settled := make([]recorded, 0, len(group))
 	for i, r := range group {
 		if records[i].id != (chain.Hash{}) && !r.hasEnded() {
 			claims = append(claims, claim{r.key, records[i].id})
 			indexes = append(indexes, i)
+			settled = append(settled, records[i])
 		}
 	}
 	errs := make([]error, len(group))
+	if err := rec.observeBlocksOf(ctx, settled); err != nil {
+		for _, i := range indexes {
+			errs[i] = err
+		}
+		return errs
+	}
 	for n, err := range rec.journal.finish(claims...) {
 		i := indexes[n]
 		errs[i] = err
@@ -89,7 +97,7 @@ func (rec *recorder) finish(group []*request, records []recorded) []error {
 func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 	r.earlier = sent.Transaction
 	if r.earlier == nil { // nothing is on its way
-		rec.finish([]*request{r}, []recorded{{id: rec.awaitCertainty(ctx, r)}})
+		rec.finish(ctx, []*request{r}, []recorded{{id: rec.awaitCertainty(ctx, r)}})
 		if r.hasEnded() {
 			return
 		}
