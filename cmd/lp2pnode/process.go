@@ -108,31 +108,14 @@ func (p *process) startService(kind serviceKind) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // so that writing to a closed pipe is only an error
 		p.queue.Start()
 		relaxTimers()
-		_, interactive := terminalOf(os.Stdin)
-		endsWithTerminal := interactive && !signal.Ignored(syscall.SIGHUP) // nohup ignores it
+		isGone := terminalProbe()
+		if signal.Ignored(syscall.SIGHUP) { // as under nohup
+			isGone = nil
+		}
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
-		go p.handleHangups(hangups, kind, endsWithTerminal)
+		go p.handleHangups(context.Background(), hangups, kind, isGone)
 	})
-}
-
-// handleHangups tells the SIGHUP of a closed terminal, which stops a service, from that of an operator.
-func (p *process) handleHangups(hangups <-chan os.Signal, kind serviceKind, endsWithTerminal bool) {
-	for hangup := range hangups {
-		_, open := terminalOf(os.Stdin)
-		switch {
-		case endsWithTerminal && !open:
-			p.stops <- hangup
-			return
-		case kind == reloadingService:
-			select {
-			case p.reloads <- struct{}{}:
-			default: // A reload is due already.
-			}
-		default:
-			_, _ = p.stderr.Write(p.warning("ignoring SIGHUP, because this command has nothing to reload (restart it to apply new settings)"))
-		}
-	}
 }
 
 // reloadRequests returns the channel that asks a node to reload. It is nil if p is.
