@@ -34,6 +34,8 @@ func probes(n *Node) condition.Probes {
 		condition.Starting:              n.whyStarting,
 		condition.NoQuorum:              n.whyNoQuorum,
 		condition.DuplicateReported:     func() string { return n.connector.ReportedDuplicate() },
+		condition.CertificateExpiring:   withoutCertificate,
+		condition.CertificateExpired:    withoutCertificate,
 	}
 }
 

@@ -75,16 +75,16 @@ func (o *options) withTLS(l net.Listener, log *slog.Logger) (net.Listener, error
 	return cert.Listen(l), nil
 }
 
-// checkCertificate returns why the node could not serve TLS, or why clients would refuse it.
+// checkCertificate returns why the node could not serve TLS, or why clients refuse it now or soon.
 func (a *accessOptions) checkCertificate() (expires time.Time, _ error) {
 	cert, err := a.certificate(slog.New(slog.DiscardHandler))
 	if cert == nil {
 		return expires, err
 	}
-	if expires = cert.Expires(); time.Now().After(expires) {
-		return expires, fmt.Errorf("the certificate in %s expired on %s: renew it", a.certFile, expires.Format(time.DateOnly))
+	if p := cert.Problem(); p.Code != "" {
+		return cert.Expires(), fmt.Errorf("the certificate in %s needs to be renewed: %w", a.certFile, p)
 	}
-	return expires, nil
+	return cert.Expires(), nil
 }
 
 // reading says who may read from a node with these settings, as client.Status.Reading does.

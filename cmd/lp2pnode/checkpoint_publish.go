@@ -58,7 +58,7 @@ func newPublish(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&p.origin, "origin", "", "Give the transparency log this `NAME`, such as north.example.org/union.")
 	cmd.Flags().StringVar(&p.policy, "policy", "", "Ask the witnesses in this policy `FILE` to cosign.")
 	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "Keep the private key of the transparency log in this `FILE`. By default, it is under log-keys in the data directory.")
-	cmd.Flags().StringVar(&p.metrics, "metrics", "", "Serve /metrics for Prometheus at this `HOST:PORT`.")
+	cmd.Flags().StringVar(&p.metrics, "metrics", "", "Serve /metrics for Prometheus, /livez and /readyz at this `HOST:PORT`.")
 	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "Wait this `TIME` between checkpoints while the chain is growing.")
 	cmd.Flags().BoolVar(&p.once, "once", false, "Publish one checkpoint and exit.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
@@ -103,6 +103,14 @@ func (p *publishCommand) run(ctx context.Context, cmd *cobra.Command, node *clie
 	if err != nil {
 		return err
 	}
+	metrics := publisher.NewMetrics()
+	if p.metrics != "" && p.metrics != "off" {
+		stop, err := p.serveMetrics(ctx, metrics)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	if _, err := publisher.CheckChain(ctx, node); err != nil && (p.once || errors.As(err, new(publisher.StopError))) {
 		return err // before there is a key or a directory
 	}
@@ -115,7 +123,7 @@ func (p *publishCommand) run(ctx context.Context, cmd *cobra.Command, node *clie
 		return err
 	}
 	if !p.once {
-		return p.follow(ctx, log)
+		return p.follow(ctx, log, metrics)
 	}
 	report, err := log.Round(ctx)
 	if report == nil || ctx.Err() != nil {
@@ -143,21 +151,22 @@ func (p *publishCommand) introduce(cfg publisher.Config, key string) error {
 	return p.out.flush()
 }
 
-// follow publishes until ctx ends. It prints a round if that differs from the one before.
-func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher) error {
-	metrics := publisher.NewMetrics()
-	if p.metrics != "" && p.metrics != "off" {
-		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", p.metrics)
-		if err != nil {
-			return fmt.Errorf("--metrics: %w", err)
-		}
-		quiet := slog.New(slog.DiscardHandler)
-		server := httpguard.NewServer(ctx, metrics.Handler(), quiet)
-		limited := httpguard.LimitConnections(server, listener, quiet)
-		go func() { _ = server.Serve(limited) }() // until Close
-		defer server.Close()
-		fmt.Fprintf(p.err, "metrics at http://%s/metrics\n", listener.Addr())
+// serveMetrics answers at the address of --metrics until stop is called.
+func (p *publishCommand) serveMetrics(ctx context.Context, metrics *publisher.Metrics) (stop func() error, _ error) {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", p.metrics)
+	if err != nil {
+		return nil, fmt.Errorf("--metrics: %w", err)
 	}
+	quiet := slog.New(slog.DiscardHandler)
+	server := httpguard.NewServer(ctx, metrics.Handler(), quiet)
+	limited := httpguard.LimitConnections(server, listener, quiet)
+	go func() { _ = server.Serve(limited) }() // until Close
+	fmt.Fprintf(p.err, "metrics at http://%s/metrics\n", listener.Addr())
+	return server.Close, nil
+}
+
+// follow publishes until ctx ends. It prints a round if that differs from the one before.
+func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher, metrics *publisher.Metrics) error {
 	var shown *publisher.Report
 	for tick := time.Tick(p.interval); ; {
 		report, err := log.Round(ctx)

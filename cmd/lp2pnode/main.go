@@ -134,7 +134,7 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentPreRun = func(cmd *cobra.Command, args []string) {
 		processOf(cmd.Context()).startService(serviceKindOf(cmd)) // before anything is printed
-		hasLog := cmd.Flags().Lookup("log-format") != nil // newLogger warns in the format of the log
+		hasLog := cmd.Flags().Lookup("log-format") != nil         // newLogger warns in the format of the log
 		if warning := c.env.timeZoneWarning(); warning != "" && !hasLog {
 			fmt.Fprintln(c.err, "warning:", warning)
 		}

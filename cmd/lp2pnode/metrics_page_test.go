@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -34,6 +35,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/tsa"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
+	"github.com/lp2pnode/lp2pnode/internal/tlsfile/tlstest"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -80,7 +83,20 @@ func newValidatorAPI(t *testing.T) *api.Server {
 		t.Fatal(err)
 	}
 	cfg.Params.Validators = chain.Validators{own: 1}
-	return api.New(nodetest.Open(t, cfg), api.Config{})
+	n := nodetest.Open(t, cfg)
+	n.MonitorCertificate(newTLSCertificate(t).Chain)
+	return api.New(n, api.Config{})
+}
+
+func newTLSCertificate(t *testing.T) *tlsfile.Certificate {
+	t.Helper()
+	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
+	tlstest.Write(t, certFile, keyFile, time.Now().AddDate(1, 0, 0))
+	cert, err := tlsfile.Load(certFile, keyFile, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cert
 }
 
 func scrapeHandler(h http.Handler) string {
@@ -103,6 +119,7 @@ func scrapeGateway(t *testing.T, c *client.Client) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	gateway.MonitorCertificate(newTLSCertificate(t))
 	tsa.Mount(gateway, newQuickAuthority(t), "timestamps")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
@@ -114,14 +115,27 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {
 		return err
 	}
-	server, err := s.open(ctx, log.Logger)
+	listener, err := s.listen(ctx, log.Logger)
+	if err != nil {
+		return err
+	}
+	startup := httpguard.ServeStartup(ctx, listener, httpguard.StartupConfig{
+		Activity: "asking the node, and unlocking the key", Quiet: httpguard.UsualStart, Logger: log.Logger,
+	})
+	defer startup.Close()
+	server, err := s.open(ctx, startup, log.Logger)
 	if err != nil {
 		return err
 	}
 	if err := s.mountAuthority(server); err != nil {
 		return errors.Join(err, server.Close())
 	}
-	return errors.Join(s.listen(ctx, server), server.Close())
+	if s.cert != nil {
+		server.MonitorCertificate(s.cert)
+	}
+	err = s.serve(ctx, server, startup.HandOver(ctx, server))
+	startup.Close() // Its requests use the journal too.
+	return errors.Join(err, server.Close())
 }
 
 // check returns what is wrong with the flags.
@@ -164,9 +178,6 @@ func (s *serveCommand) prepare(log *slog.Logger) (err error) {
 		if s.cert, err = tlsfile.Load(s.certFile, cmp.Or(s.keyFile, s.certFile), log); err != nil {
 			return usagef("%w; check --tls-cert and --tls-key", err)
 		}
-		if end := s.cert.Expires(); time.Now().After(end) {
-			log.Warn("the certificate has expired; renew its files", "path", s.certFile, "expired", end)
-		}
 		s.hosts = slices.Concat(s.hosts, s.cert.Names())
 	}
 	var created bool
@@ -179,7 +190,7 @@ func (s *serveCommand) prepare(log *slog.Logger) (err error) {
 }
 
 // open waits for the node, unlocks the key and opens the journal.
-func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Server, error) {
+func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log *slog.Logger) (*serve.Server, error) {
 	dir := s.options.node.DataDir
 	if _, err := job.OutboxDir(dir); err != nil {
 		return nil, usagef("%w; serve needs a data directory that it can write to", err)
@@ -198,6 +209,7 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 				hint += "; for the node and the keys of another chain, pass " + dataDirChoices(others)
 			}
 			log.Warn("waiting for the node", "error", err, "hint", hint)
+			startup.Report("waiting for the node")
 		}
 		select {
 		case <-time.After(500 * time.Millisecond):
@@ -208,9 +220,10 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 	if why := s.sender.node.CheckWriter(ctx, s.sender.key.Address()); brokenRule(why).Rule == chain.RuleWriter {
 		log.Warn("the key may not write, so requests are refused", "error", why)
 	}
+	startup.Report("reading the journal")
 	return serve.Open(ctx, serve.Config{
 		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(s.sender.key.dataDir, "serve"), Disk: datadir.OSFiles(), Token: s.token, Hosts: s.hosts, Logger: log,
-		Rate: s.rate, ItemRate: s.itemRate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
+		Rate: s.rate, ItemRate: s.itemRate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout, Report: startup.Report,
 	})
 }
 
@@ -228,18 +241,26 @@ func (s *serveCommand) prepareSender(ctx context.Context) (err error) {
 	return err
 }
 
-// listen answers requests until ctx ends.
-func (s *serveCommand) listen(ctx context.Context, server *serve.Server) error {
+// listen opens the gateway's address, with TLS if there is a certificate.
+func (s *serveCommand) listen(ctx context.Context, log *slog.Logger) (net.Listener, error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", s.address)
 	if err != nil {
-		return cannotListen(s.address, err, "--address HOST:PORT")
+		return nil, cannotListen(s.address, err, "--address HOST:PORT")
 	}
-	defer listener.Close()
+	if s.cert != nil {
+		return s.cert.Listen(listener), nil
+	}
+	if !listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		log.Warn("other machines send the token unencrypted", "hint", "pass --tls-cert, or use a proxy with TLS")
+	}
+	return listener, nil
+}
+
+// serve answers requests until ctx ends.
+func (s *serveCommand) serve(ctx context.Context, server *serve.Server, listener net.Listener) error {
 	scheme := "http"
 	if s.cert != nil {
-		listener, scheme = s.cert.Listen(listener), "https"
-	} else if !listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
-		server.Log().Warn("other machines send the token unencrypted", "hint", "pass --tls-cert, or use a proxy with TLS")
+		scheme = "https"
 	}
 	if len(server.Rules().Params.Validators) == 0 {
 		server.Log().Warn(fmt.Sprintf("the chain has no validators, so a receipt comes after %d blocks and has no certificate", client.SettledConfirmations))

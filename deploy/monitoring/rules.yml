@@ -161,10 +161,22 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }}"
           description: "`lp2pnode status` says what fills it, and what to do."
+      - alert: TLSCertificateExpiring
+        expr: lp2pnode_problem{code="tls_expiring"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the TLS certificate of {{ $labels.instance }} is near its end"
+          description: The log names the certificate, which may be that of an issuer. Renew the files of --tls-cert and --tls-key.
+      - alert: TLSCertificateExpired
+        expr: lp2pnode_check_ok{check="tls"} == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "clients refuse the expired TLS certificate of {{ $labels.instance }}"
+          description: Renew the files of --tls-cert and --tls-key, which are reloaded without a restart.
       - alert: NodeNeedsAttention
         # It covers each code that no alert above does, including those of later releases.
         expr: |
-          lp2pnode_problem{code!~"no_peers|group_open|no_member_list|future_tip|no_blocks|catching_up|disk_low|writes_paused|clock_wrong|store_(damaged|refetching|incomplete|wrong|unreadable)|conflict|needs_upgrade|awaits_trust|not_voting|validators_missing|cut_off|validator_clocks|late_blocks|no_final_block|records_left_out|validator_contradicts|conflicting_blocks|disk_filling"} == 1
+          lp2pnode_problem{code!~"no_peers|group_open|no_member_list|future_tip|no_blocks|catching_up|disk_low|writes_paused|clock_wrong|store_(damaged|refetching|incomplete|wrong|unreadable)|conflict|needs_upgrade|awaits_trust|not_voting|validators_missing|cut_off|validator_clocks|late_blocks|no_final_block|records_left_out|validator_contradicts|conflicting_blocks|disk_filling|tls_expiring|tls_expired"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -198,8 +210,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} records nothing for programs"
           description: Its process has ended, or a check fails. /readyz names the check, and the log says why.
+      - alert: ServeCertificateExpiring
+        # Once it has expired, ServeNotReady fires too.
+        expr: lp2pnode_serve_tls_certificate_expiring == 1 or lp2pnode_serve_tls_certificate_expired == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the TLS certificate of the gateway {{ $labels.instance }} needs to be renewed"
+          description: The log names the certificate, which may be that of an issuer. Renew the files of --tls-cert and --tls-key.
       - alert: TimeStampCertificateExpiring
-        expr: lp2pnode_serve_tsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400 and lp2pnode_serve_tsa_certificate_valid == 1
+        expr: lp2pnode_serve_tsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400 and lp2pnode_serve_tsa_certificate_valid == 1 unless lp2pnode_serve_tsa_certificate_expiring == 0
         labels: {severity: warning}
         annotations:
           summary: "a certificate for time-stamps at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

@@ -21,3 +21,9 @@ func ProbeAsGet(r *http.Request) *http.Request {
 	probe.URL.Path = path
 	return probe
 }
+
+// IsProbe reports whether a request reads /livez or /readyz.
+func IsProbe(r *http.Request) bool {
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return isRead && (r.URL.Path == "/livez" || r.URL.Path == "/readyz")
+}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -58,7 +59,7 @@ func (c *Certificate) Names() []string {
 }
 
 // Expires returns when clients stop accepting the certificate.
-func (c *Certificate) Expires() time.Time { return c.latest().Leaf.NotAfter }
+func (c *Certificate) Expires() time.Time { return certlife.End(c.Chain()) }
 
 func (c *Certificate) latest() *tls.Certificate {
 	c.mu.Lock()

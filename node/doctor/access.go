@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -49,7 +51,13 @@ func (c *checker) checkCertificate(context.Context) []Result {
 	if c.cfg.Certificate == nil {
 		return nil
 	}
-	switch expires, err := c.cfg.Certificate(); {
+	expires, err := c.cfg.Certificate()
+	ending, isEnding := errors.AsType[certlife.Problem](err)
+	switch {
+	case isEnding:
+		result := problem(certlife.Fix, "%s", err)
+		result.Code = ending.Code
+		return []Result{result}
 	case err != nil:
 		return []Result{problem("", "%s", err)}
 	case !expires.IsZero():

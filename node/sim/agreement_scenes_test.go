@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -50,6 +51,7 @@ func scenes() []scene {
 		of("unplugged signer", playUnpluggedSigner, condition.SignerFails, condition.NotVoting),
 		of("open member", playOpenMember, condition.GroupOpen, condition.MemberOpen),
 		of("member without a list", playMemberWithoutAList, condition.NoMemberList),
+		of("certificate", playCertificate, condition.CertificateExpiring, condition.CertificateExpired),
 		of("public API", playPublicAPI, condition.PublicAPI),
 		of("removed organisation", playRemovedOrganisation, condition.MemberRemains, condition.Removed),
 		of("unknown trusted block", playUnknownTrustedBlock, condition.AwaitsTrust, condition.NoQuorum),
@@ -379,6 +381,20 @@ func playPublicAPI(w *witness) {
 	defer stop()
 	serving.Go(func() { must(0, server.Serve(ctx, lanListener{closed, closeListener})) })
 	w.seesThrough(n.Node, server, condition.PublicAPI)
+}
+
+func playCertificate(w *witness) {
+	s := newMinedChain(w, 1)
+	n := s.Nodes[0]
+	must(0, n.open())
+	cert := &x509.Certificate{NotBefore: time.Now().AddDate(0, 0, -6), NotAfter: time.Now().Add(5 * time.Minute)}
+	n.Node.MonitorCertificate(func() []*x509.Certificate { return []*x509.Certificate{cert} })
+	synctest.Wait()
+	n.run()
+	synctest.Wait()
+	w.sees(n, condition.CertificateExpiring)
+	time.Sleep(time.Until(cert.NotAfter) + time.Second)
+	w.sees(n, condition.CertificateExpired)
 }
 
 func playRemovedOrganisation(w *witness) {

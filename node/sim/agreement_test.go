@@ -162,8 +162,8 @@ func (w *witness) requireAlert(cause condition.Cause, metrics string) {
 		series, value = "lp2pnode_validator_contradicts", "1"
 	case condition.ConflictingBlocks:
 		series, value = "lp2pnode_validator_conflicting_blocks", "1"
-	case condition.DiskFilling:
-		series, value = `lp2pnode_problem{code="disk_filling"}`, "1"
+	case condition.DiskFilling, condition.CertificateExpiring:
+		series, value = fmt.Sprintf("lp2pnode_problem{code=%q}", row.Code), "1"
 	}
 	sample := regexp.MustCompile("(?m)^" + regexp.QuoteMeta(series) + `(\{.*\})? ` + value + "$")
 	if !strings.Contains(w.rules, "expr: "+series+" == "+value+"\n") || !sample.MatchString(metrics) {

@@ -3,16 +3,20 @@ package publisher
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 )
 
 // Metrics shows the last rounds to Prometheus. docs/metrics.md lists them.
 type Metrics struct {
+	hasFailed atomic.Pointer[bool] // the last round; nil before the first one
+
 	registry           *prometheus.Registry
 	size, success      prometheus.Gauge
 	cosigned, conflict *prometheus.GaugeVec
@@ -36,6 +40,7 @@ func NewMetrics() *Metrics {
 
 // Observe takes the results of [Publisher.Round].
 func (m *Metrics) Observe(r *Report, err error, now time.Time) {
+	m.hasFailed.Store(new(err != nil))
 	if err == nil {
 		m.success.Set(float64(now.Unix()))
 	}
@@ -51,9 +56,22 @@ func (m *Metrics) Observe(r *Report, err error, now time.Time) {
 	}
 }
 
-// Handler serves /metrics.
+// Handler serves /metrics, /livez and /readyz.
 func (m *Metrics) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{}))
-	return mux
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { httpguard.WriteHealth(w) })
+	mux.HandleFunc("GET /readyz", m.readyz)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { mux.ServeHTTP(w, httpguard.ProbeAsGet(r)) })
+}
+
+func (m *Metrics) readyz(w http.ResponseWriter, _ *http.Request) {
+	switch hasFailed := m.hasFailed.Load(); {
+	case hasFailed == nil:
+		httpguard.WriteHealth(w, httpguard.FailedCheck{Name: "start", Code: httpguard.CodeStarting, Detail: "publishing the first checkpoint of this run"})
+	case *hasFailed:
+		httpguard.WriteHealth(w, httpguard.FailedCheck{Name: "publish", Detail: "the last round has failed", Fix: "the log says why"})
+	default:
+		httpguard.WriteHealth(w)
+	}
 }

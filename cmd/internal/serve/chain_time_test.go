@@ -1,13 +1,10 @@
 package serve
 
-import (
-	"testing"
+import "testing"
 
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
-)
-
-func TestGatewayLearnsTheTimeOfTheChainWithoutARecord(t *testing.T) {
+func TestGatewayKnowsTheTimeOfTheChainBeforeItsFirstRecord(t *testing.T) {
 	w := newWorld(t, nil)
-	genesis := int64(w.rules.Params.Timestamp / 1000)
-	nodetest.Await(t, "the time of a block", func() bool { return w.server.recorder.journal.chainTime.Load() >= genesis })
+	if got, genesis := w.server.recorder.journal.chainTime.Load(), int64(w.rules.Params.Timestamp/1000); got < genesis {
+		t.Errorf("want at least the time of the genesis, %d, got %d", genesis, got)
+	}
 }

@@ -14,6 +14,8 @@ type Extension struct {
 	// Check names a check of /readyz, which passes while Ready is true. Everybody may read Fix.
 	Check, Fix string
 	Ready      func() bool
+	// Problem returns the code and the detail of that check, which may warn while it still passes.
+	Problem func() (code, detail string)
 
 	// Run runs beside Serve, until its context ends.
 	Run func(context.Context)

@@ -65,6 +65,8 @@ func (s *Server) health(ctx context.Context) client.Health {
 	check("records", max(longest, longestBatch) < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
 	for _, e := range s.extensions {
 		check(e.Check, e.Ready(), e.Fix)
+		last := &health.Checks[len(health.Checks)-1]
+		last.Code, last.Detail = e.Problem()
 	}
 	s.ready.health, s.ready.checked = health, time.Now()
 	return health

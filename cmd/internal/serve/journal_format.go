@@ -89,6 +89,18 @@ func headerOf(start []byte) string {
 // readEntries visits the entries of a journal, and returns the size of its lines, of which the last may lack its end
 // if a person has edited the file. A crash may have left a part of a line after them. Other damage is an error, and so is one of visit.
 func readEntries(r io.Reader, visit func(entry) error) (size int64, _ error) {
+	return readEntriesFrom(r, position{}, func(e entry, _ position) error { return visit(e) })
+}
+
+// position is the beginning of a line in a journal.
+type position struct {
+	Offset int64 `json:"offset"`
+	Lines  int   `json:"lines"` // before it
+}
+
+// readEntriesFrom is readEntries for a reader that begins at a position. visit also gets the position after its entry.
+func readEntriesFrom(r io.Reader, from position, visit func(entry, position) error) (size int64, _ error) {
+	size = from.Offset
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
 	lines.Split(func(data []byte, atEnd bool) (int, []byte, error) {
@@ -99,7 +111,7 @@ func readEntries(r io.Reader, visit func(entry) error) (size int64, _ error) {
 		}
 		return 0, nil, nil
 	})
-	number := 1
+	number := from.Lines + 1
 	for ; lines.Scan(); number++ {
 		line := lines.Bytes()
 		text := trimLine(line)
@@ -111,7 +123,7 @@ func readEntries(r io.Reader, visit func(entry) error) (size int64, _ error) {
 			}
 		case len(text) == 0:
 		case ok:
-			if err := visit(e); err != nil {
+			if err := visit(e, position{size + int64(len(line)), number}); err != nil {
 				return 0, err
 			}
 		case isCut(line):

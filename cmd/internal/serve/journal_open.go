@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"time"
 
@@ -24,6 +25,7 @@ type journalConfig struct {
 	now       func() time.Time
 	disk      keytable.Disk // of the tables
 	maxRecent int           // so many recent keys cause a sweep
+	report    func(string)  // gets the progress of a migration; may be nil
 }
 
 func newJournalConfig(log *slog.Logger, disk keytable.Disk) journalConfig {
@@ -53,7 +55,7 @@ func openJournal(ctx context.Context, path string, cfg journalConfig) (*journal,
 	switch header := headerOf(start[:n]); {
 	case header == journalHeader:
 		j.sweptSize = int64(len(header))
-		err = j.load(ctx)
+		err = j.load(ctx, nil)
 	case header == firstHeader:
 		err = j.migrate(ctx)
 	case err == nil || errors.Is(err, io.EOF):
@@ -81,7 +83,8 @@ func createJournal(path string, disk keytable.Disk) (*safefile.Locked, error) {
 }
 
 // load opens the tables and reads the file. If that has many keys, it moves them to the tables on the way.
-func (j *journal) load(ctx context.Context) (err error) {
+// m is nil unless the file has the first format.
+func (j *journal) load(ctx context.Context, m *migration) (err error) {
 	dir := j.file.Path + tablesSuffix
 	j.tables, err = keytable.Open(j.disk, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -89,13 +92,22 @@ func (j *journal) load(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
-	j.size, err = readEntries(j.file, func(e entry) error {
+	from := position{}
+	if m != nil {
+		from = m.resume()
+	}
+	j.size, err = readEntriesFrom(io.NewSectionReader(j.file, from.Offset, math.MaxInt64-from.Offset), from, func(e entry, next position) error {
 		j.set(e)
 		if len(j.recent) < 2*j.maxRecent { // an ordinary start writes nothing, so it works on a full disk
 			return ctx.Err()
 		}
 		if err := j.moveRecent(); err != nil {
 			return err
+		}
+		if m != nil {
+			if err := m.save(next); err != nil {
+				return err
+			}
 		}
 		return j.tables.Compact(ctx, j.oldest())
 	})
@@ -118,26 +130,4 @@ func (j *journal) mendEnd() error {
 		return err
 	}
 	return j.write([]byte("\n"), false)
-}
-
-// migrate loads a journal of the first format. The file keeps all its entries until the sweep replaces it
-// atomically, so after a crash either release can use it, and its entries hide what the tables have got so far.
-func (j *journal) migrate(ctx context.Context) error {
-	j.log.Info("converting the journal of an earlier release, which can take minutes if it has millions of request keys", "path", j.file.Path)
-	dir := j.file.Path + tablesSuffix
-	_, missing := j.disk.List(dir)
-	if err := j.disk.MakeDir(dir); err != nil {
-		return err
-	}
-	if err := j.load(ctx); err != nil {
-		if errors.Is(missing, fs.ErrNotExist) {
-			_ = j.disk.RemoveAll(dir) // it only takes space, and the disk may be full
-		}
-		return err
-	}
-	if err := j.sweep(); err != nil {
-		_ = j.tables.Close() // they are synced
-		return err
-	}
-	return nil
 }

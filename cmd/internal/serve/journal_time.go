@@ -39,11 +39,8 @@ func (j *journal) oldest() int64 {
 
 // followChainTime keeps the journal's time of the chain current until ctx ends.
 func (rec *recorder) followChainTime(ctx context.Context) {
-	for {
+	for sleep(ctx, chainTimeInterval) {
 		_ = rec.askChainTime(ctx) // Keys only last longer meanwhile, and /readyz reports a node that is away.
-		if !sleep(ctx, chainTimeInterval) {
-			return
-		}
 	}
 }
 

@@ -16,7 +16,7 @@ func TestProbesOfHAProxyAreAnswered(t *testing.T) {
 			probe := httptest.NewRequest(method, path, nil)
 			probe.Host = ""
 			answer := httptest.NewRecorder()
-			w.server.serveHTTP(answer, probe)
+			w.server.ServeHTTP(answer, probe)
 			if answer.Code != http.StatusOK {
 				t.Errorf("%s %s: want status 200, got %d", method, path, answer.Code)
 			}

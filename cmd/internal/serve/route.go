@@ -83,8 +83,8 @@ func (route *Route) refuse(w http.ResponseWriter, r *http.Request) {
 	WriteProblem(w, http.StatusUnauthorized, "unauthorized", cmp.Or(token.Mistake(sent), detail))
 }
 
-// serveHTTP checks what all routes have in common, and counts the response.
-func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP checks what all routes have in common, and counts the response.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = httpguard.ProbeAsGet(r)
 	out := &statusWriter{ResponseWriter: w}
 	h := out.Header()

@@ -50,6 +50,9 @@ type Config struct {
 	Hosts  []string       // further names under which clients may call
 	Logger *slog.Logger   // nil discards
 
+	// Report, if not nil, gets what Open is doing.
+	Report func(activity string)
+
 	Rate         int           // requests a second of all routes with a token but that of items; 0 is no limit
 	ItemRate     int           // likewise, of POST /v1/items
 	MaxFileBytes int64         // of a file that a request has as its body
@@ -84,7 +87,9 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	path := filepath.Join(cfg.Dir, fmt.Sprintf("%.32s-%s.journal", rules.Genesis().Hash, cfg.Sender.Address()))
-	journal, err := openJournal(ctx, path, newJournalConfig(cfg.Logger, cfg.Disk))
+	journalCfg := newJournalConfig(cfg.Logger, cfg.Disk)
+	journalCfg.report = cfg.Report
+	journal, err := openJournal(ctx, path, journalCfg)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +97,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 		cfg: cfg, rules: rules, recorder: newRecorder(cfg, rules, journal), mux: http.NewServeMux(),
 		hosts: httpguard.NewHosts(cfg.Hosts), origin: http.NewCrossOriginProtection(), limit: newRateLimit(cfg.Rate, "--rate"),
 	}
+	_ = s.recorder.askChainTime(ctx) // Without an answer, no key expires until followChainTime gets one.
 	s.aggregator = newAggregator(rules.Params, s.recordBatch)
 	s.warnEmpty.Interval = 10 * time.Second
 	s.warnUnavailable.Interval = 10 * time.Second
@@ -151,7 +157,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		background.Go(func() { s.aggregator.run(ctx, kind) })
 	}
 	server := &http.Server{
-		Handler:           http.HandlerFunc(s.serveHTTP),
+		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

@@ -63,7 +63,7 @@ func (a *authority) extension(token string) serve.Extension {
 	a.warn.Interval, a.warnOfRequest.Interval = time.Minute, 10*time.Second
 	return serve.Extension{
 		Routes: a.routes(token), Metrics: a.metrics(), Run: a.watch,
-		Check: "certificate", Ready: a.ready, Fix: "renew the certificates for time-stamps and restart serve; its log names the one that is not valid",
+		Check: "certificate", Ready: a.ready, Problem: a.problem, Fix: "renew the certificates for time-stamps and restart serve; its log names the one that is not valid",
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
 )
 
 const day = 24 * time.Hour
@@ -98,7 +99,11 @@ func TestWholeChainIsChecked(t *testing.T) {
 
 func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		issuer := issue("issuer", newKey(), nil, endsIn(warnBefore+time.Hour))
+		const warnBefore = certlife.LongestNotice
+		issuer := issue("issuer", newKey(), nil, func(c *x509.Certificate) {
+			c.NotBefore = time.Now().AddDate(-1, 0, 0)
+			c.NotAfter = time.Now().Add(warnBefore + time.Hour)
+		})
 		var log sharedLog
 		a := &authority{identity: must(identityOf(issue("tsa", newKey(), issuer), issuer)), rules: &chain.Rules{}, log: slog.New(slog.NewTextHandler(&log, nil))}
 		a.record = func(context.Context, string) (*chain.Receipt, error) {
@@ -127,14 +132,28 @@ func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 			}
 		}
 		expiry := fmt.Sprint("certificate_expiry_timestamp_seconds ", float64(issuer.NotAfter.Unix()))
-		after(0, true, 0, 0, expiry, "certificate_valid 1", `replies_total{result="granted"} 1`, `replies_total{result="systemFailure"} 0`)
-		after(2*time.Hour, true, 1, 0)
+		after(0, true, 0, 0, expiry, "certificate_expiring 0", "certificate_valid 1", `replies_total{result="granted"} 1`, `replies_total{result="systemFailure"} 0`)
+		after(2*time.Hour, true, 1, 0, "certificate_expiring 1")
 		post([]byte("no request"))
 		if !strings.Contains(log.String(), "badDataFormat") {
 			t.Errorf("want the malformed request in the log, got %s", &log)
 		}
 		after(warnBefore-time.Hour+2*time.Second, false, 30, 1, expiry, "certificate_valid 0",
 			`replies_total{result="granted"} 2`, `replies_total{result="systemFailure"} 1`, `replies_total{result="badDataFormat"} 1`)
+	})
+}
+
+func TestShortLivedCertificateWarnsOnlyNearItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		issuer := issue("issuer", newKey(), nil)
+		a := &authority{identity: must(identityOf(issue("tsa", newKey(), issuer, endsIn(6*day)), issuer))}
+		for _, want := range []string{"", codeExpiring, codeInvalid} {
+			if code, _ := a.problem(); code != want {
+				t.Errorf("want %q, got %q", want, code)
+			}
+			time.Sleep(5 * day)
+		}
 	})
 }
 

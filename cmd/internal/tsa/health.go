@@ -2,17 +2,21 @@ package tsa
 
 import (
 	"context"
+	"crypto/x509"
 	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 const (
-	// warnBefore is how long before the end of a certificate the log begins to warn, once a day.
-	warnBefore = 30 * 24 * time.Hour
+	// The codes of the check of /readyz.
+	codeExpiring = "tsa_expiring"
+	codeInvalid  = "tsa_invalid"
+
 	// watchInterval is short, because a timer does not follow a clock that is set.
 	watchInterval = time.Minute
 
@@ -54,6 +58,12 @@ func (a *authority) metrics() []prometheus.Collector {
 		gauge("certificate_warnings", "Reasons why some clients may reject the authority's chain of certificates.", func() float64 {
 			return float64(a.doubts.Load())
 		}),
+		gauge("certificate_expiring", "1 if a certificate in the authority's chain is near its end, and otherwise 0.", func() float64 {
+			if code, _ := a.problem(); code == codeExpiring {
+				return 1
+			}
+			return 0
+		}),
 		gauge("certificate_valid", "1 if all certificates in the authority's chain are valid now, and otherwise 0.", func() float64 {
 			if a.ready() {
 				return 1
@@ -66,6 +76,27 @@ func (a *authority) metrics() []prometheus.Collector {
 func (a *authority) ready() bool {
 	_, err := a.identity.bestPath(time.Now())
 	return err == nil
+}
+
+// problem returns the code and the detail of the check of /readyz, or two empty strings.
+func (a *authority) problem() (code, detail string) {
+	now := time.Now()
+	p, err := a.identity.bestPath(now)
+	if err != nil {
+		return codeInvalid, "a certificate for time-stamps is not valid now"
+	}
+	if c := p.ending(now); c != nil {
+		return codeExpiring, "a certificate for time-stamps expires on " + c.NotAfter.UTC().Format("2 Jan 2006 15:04 UTC")
+	}
+	return "", ""
+}
+
+// ending returns a certificate of the path that is near its end, or nil.
+func (p path) ending(now time.Time) *x509.Certificate {
+	if i := slices.IndexFunc(p, func(c *x509.Certificate) bool { return certlife.IsEnding(c, now) }); i >= 0 {
+		return p[i]
+	}
+	return nil
 }
 
 // watch tells the operator about the certificates until ctx ends, also if no request comes.
@@ -84,12 +115,13 @@ func (a *authority) watch(ctx context.Context) {
 			}
 		}
 		first, due := p.firstToExpire(), now.Sub(logged) >= 24*time.Hour
+		ending := p.ending(now)
 		switch {
 		case err != nil && (wasValid || due):
 			a.log.Error("all time-stamps are refused", "error", err, "hint", "restart serve with new certificates")
 			logged = now
-		case err == nil && due && first.NotAfter.Sub(now) < warnBefore:
-			a.log.Warn("a certificate for time-stamps expires soon", "certificate", first.Subject.String(), "expires", first.NotAfter, "hint", "renew it, and restart serve")
+		case err == nil && due && ending != nil:
+			a.log.Warn("a certificate for time-stamps expires soon", "certificate", ending.Subject.String(), "expires", ending.NotAfter, "hint", "renew it, and restart serve")
 			logged = now
 		}
 		wasValid = err == nil

@@ -1,6 +1,9 @@
 package condition
 
-import "github.com/lp2pnode/lp2pnode/internal/problems"
+import (
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
+)
 
 //go:generate go test -run TestManualHasTheTable -update .
 
@@ -43,10 +46,12 @@ const (
 	UnknownRecovery
 	NoFinalBlock
 	RecordsLeftOut
+	CertificateExpired
 	LedgerStuck
 
 	KeyLost
 	DuplicateReported
+	CertificateExpiring
 	MemberOpen
 	RecoveryReported
 	StoreUnverified
@@ -168,6 +173,15 @@ var table = [count]Row{
 	NoFinalBlock:      {Code: "no_final_block", Check: "finality", Report: Readiness, Meaning: "Finality stalls for an unknown reason."},
 	RecordsLeftOut:    {Code: "records_left_out", Check: "inclusion", Report: Readiness, Meaning: "Blocks become final [without a waiting record](validators.md#if-a-validator-harms-the-others)."},
 	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes. This fails `/livez`, and is a warning in the status."},
+
+	CertificateExpired: {
+		Code: certlife.CodeExpired, Check: "tls", Report: Readiness, Fix: certlife.Fix,
+		Meaning: "The certificate of `--tls-cert` has expired.",
+	},
+	CertificateExpiring: {
+		Code: certlife.CodeExpiring, Check: "tls", Report: Warning, Fix: certlife.Fix,
+		Meaning: "The certificate of `--tls-cert` or one of its issuers is near its end, or an issuer has expired.",
+	},
 
 	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},
 	DuplicateReported: {

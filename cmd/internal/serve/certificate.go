@@ -1,0 +1,36 @@
+package serve
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
+	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
+)
+
+// MonitorCertificate adds the server's TLS certificate to its checks, its metrics and its log. Call it before Serve.
+func (s *Server) MonitorCertificate(cert *tlsfile.Certificate) {
+	gauge := func(name, help string, value func() float64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricPrefix + "tls_certificate_" + name, Help: help}, value)
+	}
+	has := func(code string) func() float64 {
+		return func() float64 {
+			if cert.Problem().Code == code {
+				return 1
+			}
+			return 0
+		}
+	}
+	s.Extend(Extension{
+		Metrics: []prometheus.Collector{
+			gauge("expiry_timestamp_seconds", certlife.MetricHelp, func() float64 { return float64(cert.Expires().Unix()) }),
+			gauge("expiring", "1 if the certificate of --tls-cert or one of its issuers is near its end, and otherwise 0.", has(certlife.CodeExpiring)),
+			gauge("expired", "1 if the certificate of --tls-cert has expired, and otherwise 0.", has(certlife.CodeExpired)),
+		},
+		Check: "tls", Fix: certlife.Fix, Run: cert.Watch,
+		Ready: func() bool { return cert.Problem().Code != certlife.CodeExpired },
+		Problem: func() (code, detail string) {
+			p := cert.Problem()
+			return p.Code, p.Detail
+		},
+	})
+}

@@ -1,0 +1,91 @@
+package httpguard
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// starting is a service that has not started yet.
+type starting struct {
+	*Startup
+	url string
+}
+
+func newStarting(t *testing.T) starting {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := ServeStartup(t.Context(), l, StartupConfig{
+		Activity: "counting", Logger: slog.New(slog.DiscardHandler),
+		MustWait: func(r *http.Request) bool { return r.URL.RawQuery != "" },
+	})
+	t.Cleanup(s.Close)
+	return starting{s, "http://" + l.Addr().String()}
+}
+
+// ask sends a request on a connection of its own, and returns the status and the body of the answer.
+func (s starting) ask(method, path, body string) <-chan string {
+	answer := make(chan string, 1)
+	go func() {
+		request, _ := http.NewRequest(method, s.url+path, strings.NewReader(body))
+		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+		if err != nil {
+			answer <- "no answer"
+			return
+		}
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		answer <- fmt.Sprintf("%d %s", response.StatusCode, text)
+	}()
+	return answer
+}
+
+func wantAnswer(t *testing.T, answer <-chan string, start string) {
+	t.Helper()
+	if got := <-answer; !strings.HasPrefix(got, start) {
+		t.Errorf("want %q, got %q", start, got)
+	}
+}
+
+func TestStartupAnswersProbesAndHoldsOtherRequests(t *testing.T) {
+	s := newStarting(t)
+	post := s.ask(http.MethodPost, "/v1/records", "text")
+	challenge := s.ask(http.MethodGet, "/livez?challenge", "")
+	wantAnswer(t, s.ask(http.MethodGet, "/livez", ""), `200 {"ok":true,"checks":[]}`)
+	wantAnswer(t, s.ask(http.MethodHead, "/livez", ""), "200")
+	wantAnswer(t, s.ask(http.MethodOptions, "/", ""), "503")
+	s.Report("converting")
+	wantAnswer(t, s.ask(http.MethodGet, "/readyz", ""), `503 {"ok":false,"checks":[{"name":"start","ok":false,"detail":"converting"`)
+
+	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		fmt.Fprintf(w, "service %s", body)
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	served := make(chan error)
+	go func() { served <- Serve(ctx, NewServer(ctx, echo, s.cfg.Logger), s.HandOver(ctx, echo)) }()
+	wantAnswer(t, post, "200 service text")
+	wantAnswer(t, challenge, "200 service")
+	for range 3 {
+		wantAnswer(t, s.ask(http.MethodGet, "/readyz", ""), "200 service")
+	}
+	cancel()
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFailedStartAnswersNoWaitingRequest(t *testing.T) {
+	s := newStarting(t)
+	post := s.ask(http.MethodPost, "/v1/records", "text")
+	wantAnswer(t, s.ask(http.MethodGet, "/livez", ""), "200")
+	s.Close()
+	wantAnswer(t, post, "no answer")
+}
