@@ -58,6 +58,10 @@ type Config struct {
 	// ExplainRefusal says why Network.Banned is true of the peer at an address, and what the user can do.
 	// It must not block, and may be nil.
 	ExplainRefusal func(id peer.ID, address string) (problem, fix string)
+	// ResolveRefusal is called if a peer has answered a dial, and the host's own gater has refused it. It may
+	// block. It returns why the peer is refused and what the user can do, or two empty strings if another dial
+	// may succeed. It may be nil.
+	ResolveRefusal func(ctx context.Context, refused peer.AddrInfo) (problem, fix string)
 	// MayBeAlone silences the warning that no remembered peer is reached.
 	MayBeAlone bool
 	// ProbeHost returns a host that has a new key and does not listen. The Connector uses

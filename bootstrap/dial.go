@@ -205,6 +205,7 @@ func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *k
 		if configured {
 			err = c.passBalancer(ctx, info.ID, err)
 		}
+		err = c.resolveRefusal(ctx, info.ID, err)
 		c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
 	})
 }
@@ -247,6 +248,11 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
 		longest = shortWait
 		p.fix = signerFix
+	}
+	if refused, ok := errors.AsType[*ownRefusal](err); ok {
+		p.problem = refused.problem
+		p.fix = refused.fix
+		c.pollSoon() // so that Missing has the reason when the log has
 	}
 	p.retry(now, longest)
 	c.log.Debug("peer not reached", "peer", p.ID, "error", p.problem, "again_in", p.due.Sub(now))

@@ -1,10 +1,15 @@
 package bootstrap
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
 )
 
 const (
@@ -29,6 +34,40 @@ func (c *Connector) skipRefused(p *knownPeer, now time.Time) {
 		p.problem, p.fix = c.cfg.ExplainRefusal(p.ID, c.addressOf(p))
 	}
 	c.reportRefusal(p, p.problem, p.fix, now)
+}
+
+// ownRefusal is the error of a dial that has failed because this node does not admit the peer.
+type ownRefusal struct{ problem, fix string }
+
+func (r *ownRefusal) Error() string { return r.problem }
+
+// resolveRefusal returns the result of a dial. If this node has refused the peer, that is the true
+// reason, or the result of another dial once the obstacle is gone.
+func (c *Connector) resolveRefusal(ctx context.Context, id peer.ID, err error) error {
+	refused := peer.AddrInfo{ID: id, Addrs: gatedAddrs(err)}
+	if len(refused.Addrs) == 0 || c.cfg.ResolveRefusal == nil {
+		return err
+	}
+	if problem, fix := c.cfg.ResolveRefusal(ctx, refused); problem != "" {
+		return &ownRefusal{problem, fix}
+	}
+	return dial(ctx, c.host, refused)
+}
+
+// gatedAddrs returns the addresses at which a peer has proved its id, and the host's gater has then refused it.
+// libp2p has no type for that error, and words it differently for QUIC.
+func gatedAddrs(err error) (addrs []ma.Multiaddr) {
+	failed, ok := errors.AsType[*swarm.DialError](err)
+	if !ok {
+		return nil
+	}
+	for _, e := range failed.DialErrors {
+		text := e.Cause.Error()
+		if strings.Contains(text, "gater rejected connection") || strings.Contains(text, "secured connection gated") {
+			addrs = append(addrs, e.Address)
+		}
+	}
+	return addrs
 }
 
 // addressOf returns an address of a peer as a user would type it.

@@ -81,11 +81,15 @@ func readGroupFile[T any](fs vfs.FS, path string, genesis chain.Hash, parse func
 	return v, true, nil
 }
 
-// Join prepares a data directory that has no chain. group is nil if the network admits everybody.
+// Join prepares a data directory that has no chain, or gives a stopped member of the same chain the list
+// of a new invitation. group is nil if the network admits everybody.
 func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) error {
 	rules, err := chain.NewRules(params)
 	if err == nil {
 		err = checkFounding(fs, dir, rules)
+	}
+	if err == nil && group != nil {
+		err = forgetFormerOwner(fs, dir, rules.Genesis().Hash, group.Owner)
 	}
 	if err == nil && group != nil {
 		err = newfile.Replace(fs, fs.PathJoin(dir, memberFile), group.Line())
@@ -94,6 +98,20 @@ func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) e
 		return err
 	}
 	return writeGenesis(fs, dir, rules)
+}
+
+// forgetFormerOwner empties the validators and nominations of a member whose list gets another owner, because
+// they would name the former one. After a crash, the old list without them is still valid.
+func forgetFormerOwner(fs vfs.FS, dir string, genesis chain.Hash, owner chain.Address) error {
+	state := fs.PathJoin(dir, groupFile)
+	if _, err := fs.Stat(state); err != nil {
+		return nil // a new member
+	}
+	old, _, _ := readGroupFile(fs, fs.PathJoin(dir, memberFile), genesis, members.ParseFile) // nil if it is lost or damaged
+	if old != nil && old.Owner == owner {
+		return nil
+	}
+	return newfile.Replace(fs, state, members.State{}.Line())
 }
 
 // SaveTrust keeps the hash of a final block in a data directory, unless it is zero. Open uses it if

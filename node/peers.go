@@ -10,9 +10,15 @@ import (
 )
 
 // MissingPeers returns the peers that the node wants and has failed to reach, the most important first.
+// It leaves out former members.
 func (n *Node) MissingPeers() []bootstrap.MissingPeer {
 	members := n.admission.members
+	isAlone := len(n.net.Handshaked()) == 0
 	return slices.DeleteFunc(n.connector.Missing(), func(m bootstrap.MissingPeer) bool {
+		_, hasOtherOwner := n.admission.otherOwners.Load(m.ID)
+		if m.Source == bootstrap.SourceBootstrap && (isAlone || hasOtherOwner) { // This node's own list may be the old one.
+			return false
+		}
 		return m.ID != "" && !members.Waiting() && !members.Admits(m.ID)
 	})
 }

@@ -133,7 +133,8 @@ func newJoin(c *cli) *cobra.Command {
 name, HOST:PORT or a multiaddr. Any other network needs an INVITATION, which one of its nodes creates
 with lp2pnode invite. If the default data directory has another chain, the new one gets a directory
 beside it. The command accepts the same flags as a node. You only need to join once; afterwards,
-start the node with the command that join prints.
+start the node with the command that join prints. A member that has been away for so long that it
+does not know the network's owner any more joins again with a new invitation, and keeps its data.
 
 If INVITATION comes from lp2pnode found, also pass your organisation's name with --organisation. The
 command then creates your keys, waits for the other organisations, and asks you to confirm the
@@ -173,14 +174,17 @@ operators pass to lp2pnode approve.`,
 }
 
 // join prepares a data directory for the chain of an invitation, and changes the settings so that
-// a node runs there. A node that has joined before does not ask again. check may refuse the chain before
+// a node runs there. A node does not ask twice with one invitation. check may refuse the chain before
 // the command reports success.
 func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Params) error) error {
 	if c.options.ephemeral {
 		return usagef("a node that joins keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
 	}
 	accept := func(o *options) (chain.Params, error) { return o.acceptInvitation(ctx, token) }
-	return c.joinChain(ctx, destination{genesis: token.Genesis, entries: token.Entries(), source: "the invitation is to", prepare: accept, check: check})
+	return c.joinChain(ctx, destination{
+		genesis: token.Genesis, entries: token.Entries(), source: "the invitation is to",
+		prepare: accept, rejoin: func() { c.rejoin(ctx, token) }, check: check,
+	})
 }
 
 // destination is the chain that the command join leads to.
@@ -190,6 +194,7 @@ type destination struct {
 	source  string   // begins a clause whose object is the chain
 
 	prepare func(*options) (chain.Params, error) // writes the chain to a data directory that has none
+	rejoin  func()                               // is called in place of prepare if the directory has the chain; may be nil
 	check   func(chain.Params) error             // may refuse the chain before the command reports success
 }
 
@@ -211,6 +216,8 @@ func (c *cli) joinChain(ctx context.Context, to destination) error {
 		if params, err = to.prepare(o); err != nil {
 			return err
 		}
+	} else if to.rejoin != nil {
+		to.rejoin()
 	}
 	o.rememberDirectory()
 	if err := to.check(params); err != nil {
@@ -233,7 +240,7 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 	if err := o.checkUnlocked(); err != nil {
 		return params, stopFirst(err)
 	}
-	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chain.Hash{}); err != nil {
+	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chainOf(o.node.DataDir)); err != nil {
 		return params, directoryError(err)
 	}
 	address, err := node.Address(o.node)
@@ -251,5 +258,8 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 	if err := bootstrap.Remember(vfs.Default, book, peer.AddrInfo{ID: token.Inviter, Addrs: token.Addrs}, time.Now()); err != nil {
 		return params, directoryError(err)
 	}
-	return params, directoryError(node.Join(vfs.Default, o.node.DataDir, params, group))
+	if err := node.Join(vfs.Default, o.node.DataDir, params, group); err != nil {
+		return params, directoryError(err)
+	}
+	return params, directoryError(noteInvitation(o.node.DataDir, token))
 }

@@ -20,3 +20,13 @@ const (
 	PublicAPIDetail = "the network admits only members, but everybody who reaches this node's API can read the whole ledger"
 	PublicAPIFix    = "start the node with --api-auth token, and give each reader a token with lp2pnode token add NAME"
 )
+
+// The sentences about a peer that a member refuses.
+const (
+	NotListed     = "it is not on this node's member list"
+	NameMember    = "give the address of a member with --bootstrap"
+	NameNewMember = "if it has joined while this node was away, give its address with --bootstrap"
+	NameAnother   = "replace its address in --bootstrap with that of a member, or ask the owner to add it with lp2pnode member add"
+	ForgetList    = "stop this node, delete members.json in its data directory, and start it with the same --bootstrap"
+	NewInvitation = "ask the owner for a new invitation, which lp2pnode invite prints, stop this node, and pass the invitation to lp2pnode join"
+)

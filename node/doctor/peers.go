@@ -71,10 +71,16 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 		return ok("%s is this node itself", name)
 	}
 	if err := h.Connect(ctx, info); err != nil {
+		if result, isMember := c.checkAsMember(ctx, h, name, info); isMember {
+			return result
+		}
 		return problem(dialFix(err), "%s: %s", name, bootstrap.Reason(err))
 	}
 	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, c.cfg.Node.Agent)
 	if err != nil {
+		if result, isMember := c.checkAsMember(ctx, h, name, info); isMember {
+			return result
+		}
 		return problem("check that the port is a node's p2p port (9470), and compare lp2pnode version on both machines; if its network admits only members, "+openchain.InvitationAdvice,
 			"%s answers, but not as a node: %s", name, bootstrap.Reason(err))
 	}

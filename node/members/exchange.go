@@ -117,6 +117,17 @@ func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Doc
 	return Parse(m.list, genesis)
 }
 
+// Offer takes the list of a peer that this node does not admit, if it is newer and the present owner has
+// signed it. The document must come from Ask or Parse, which check its signature.
+func (l *List) Offer(next *Document) error {
+	l.lock()
+	defer l.unlock()
+	if l.doc == nil {
+		return nil
+	}
+	return l.adoptNewer(next)
+}
+
 // Network is what Run needs of p2p.
 type Network interface {
 	Handshaked() []peer.ID    // connected peers of this chain
