@@ -35,6 +35,8 @@ func (l *life) act() {
 		{"lost disk", 3, func() { l.rebuild((*Node).loseDisk) }},
 		{"replace a validator", 1, func() { l.replace(l.pick(l.team), false) }},
 		{"lost owner", 1, func() { l.replace(l.owner, true) }},
+		{"change of the owner", 1, l.changeOwner},
+		{"a member leaves for years", 2, l.leaveForYears},
 		{"start a retired key", 2, l.startRetired},
 		{"recovery", 1, l.recover},
 		{"damaged disk", 4, l.damageDisk},
@@ -153,9 +155,6 @@ func (l *life) rebuild(lose func(*Node)) {
 		must(0, n.disk.RemoveAll("/copy"))
 		must(vfs.Clone(l.backup, n.disk, "/copy", "/copy"))
 		must(node.Restore(l.t.Context(), n.disk, "/copy", dataDir, nil))
-		if !slices.ContainsFunc(l.others(n), func(o *Node) bool { return slices.Contains(l.backedUp, o) }) {
-			must(0, n.disk.Remove(dataDir+"/members.json")) // it admits none of today's nodes
-		}
 	case "import":
 		options := ledger.ImportOptions{Finality: bytes.NewReader(l.export[1].Bytes())}
 		for _, r := range l.recoveries {
@@ -175,6 +174,11 @@ func (l *life) rebuild(lose func(*Node)) {
 		trusted = l.trusted(n)
 	}
 	l.connectAs(n, trusted, way != "restore") // a backup knows that the group is closed
+	if way == "restore" && !slices.ContainsFunc(l.others(n), func(o *Node) bool { return slices.Contains(l.backedUp, o) }) {
+		l.bringBack(l.others(n)) // It admits none of today's nodes, so its operator needs their help.
+		l.Heal()
+		l.followAdvice(n)
+	}
 	l.strangerDials()
 }
 
@@ -222,7 +226,11 @@ func (l *life) keepAnOwner() {
 	if slices.Contains(l.team, l.owner) {
 		return
 	}
-	l.owner = l.pick(l.team)
+	l.nameOwner(l.pick(l.team))
+}
+
+func (l *life) nameOwner(owner *Node) {
+	l.owner = owner
 	for _, n := range l.team {
 		must(0, n.Node.Admission().NominateOwner(l.owner.address()))
 	}

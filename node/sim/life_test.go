@@ -20,8 +20,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 
-// life is a closed group of four validators over years of maintenance. Its operators follow the
-// manual; life_actions_test.go has what they do. This file has what must hold meanwhile.
+// life is a closed group of four validators over ten years. Its operators follow the
+// manual; life_actions_test.go and life_years_test.go have what they do. This file has what must hold meanwhile.
 type life struct {
 	*Sim
 	*organisations // nil on a chain without them
@@ -44,6 +44,8 @@ type life struct {
 	holders map[chain.Hash]map[*Node]bool // of each record, the surviving disks that had it
 	made    map[chain.Hash]time.Time      // of each record, by a right clock
 	slowest time.Duration                 // return of finality
+
+	years
 }
 
 // voteSlot has the votes that can contradict each other.
@@ -70,6 +72,7 @@ func TestLifeOfAConsortium(t *testing.T) {
 }
 
 func (l *life) live(mode rulesMode, actions int) {
+	founded := time.Now()
 	for i := range actions {
 		if mode == pairRules && i == 0 || mode == adopting && i == actions/2 {
 			l.settle()
@@ -77,16 +80,20 @@ func (l *life) live(mode rulesMode, actions int) {
 		}
 		l.act()
 		l.pass(l.rng.IntN(5))
+		if (i+1)%(actions/lifeYears) == 0 {
+			l.yearPasses()
+		}
 	}
-	l.settle()
+	l.awayNodesReturn(0)
+	l.requireWell()
 	l.requireRecordsOnce()
 	l.requireNames()
 	l.requireDates()
 	if hasPairs(l.team[0]) != (mode != slotRules) {
 		l.t.Errorf("the ledger ends under rules %d", l.team[0].Ledger().RulesVersion())
 	}
-	l.t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
-		len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
+	l.t.Logf("%.1f years, %d records in %d blocks, %d keys, %d recoveries; finality returned within %v; %d returns by address and %d by invitation",
+		float64(time.Since(founded))/float64(year), len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest, l.returnsByAddress, l.returnsByInvitation)
 }
 
 // foundConsortium starts with four validators or, for every other seed, with one that adds the others.
@@ -121,6 +128,7 @@ func foundConsortium(t *testing.T, seed uint64, mode rulesMode) *life {
 	l.strangerDials()
 	l.makeBackup()
 	l.makeExport()
+	l.leaveForYears()
 	return l
 }
 
