@@ -2,7 +2,10 @@
 
 const DAY_MS = 86_400_000;
 
-/** Returns the zone's offset from UTC in ms, which getTimezoneOffset may round to minutes. @param {number} time Unix ms */
+/**
+ * Returns the zone's offset from UTC in ms, which getTimezoneOffset may round to minutes.
+ * @param {number} time Unix ms
+ */
 function offsetAt(time) {
   const local = new Date(time);
   const reading = new Date(time);
@@ -27,13 +30,19 @@ function instantsOf(reading) {
   return { byOld: reading - old, byNew, change };
 }
 
-/** Returns the first instant of a day, in Unix ms. @param {string} day such as 2026-03-31 */
+/**
+ * Returns the first instant of a day, in Unix ms.
+ * @param {string} day such as 2026-03-31
+ */
 export function firstInstant(day) {
   const { byOld, byNew, change } = instantsOf(Date.parse(`${day}T00:00Z`));
   return byOld < change ? byOld : Math.max(byNew, change);
 }
 
-/** Returns the last millisecond of a day, whose last hour may pass twice. @param {string} day such as 2026-03-31 */
+/**
+ * Returns the last millisecond of a day, whose last hour may pass twice.
+ * @param {string} day such as 2026-03-31
+ */
 export function lastInstant(day) {
   const { byOld, byNew, change } = instantsOf(Date.parse(`${day}T00:00Z`) + DAY_MS);
   return (byNew > change ? byNew : Math.min(byOld, change)) - 1;
