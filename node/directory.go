@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -92,6 +93,11 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	}
 	if err := checkFounding(d.cfg.FS, d.cfg.dir, d.cfg.rules); err != nil {
 		return err
+	}
+	if d.cfg.APIURL != "" { // so that commands find a node whose store takes long to open, and wait for it
+		if err := d.lock.SetHolder(store.LockHolder{PID: os.Getpid(), API: d.cfg.APIURL, Started: d.cfg.Now()}); err != nil {
+			return err
+		}
 	}
 	exists, err := store.Exists(d.cfg.dir, d.cfg.FS)
 	if err == nil && !exists && access == Create {

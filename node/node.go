@@ -194,6 +194,7 @@ func (n *Node) assembleNetwork() (err error) {
 	n.adoption = newAdoption(n)
 	discovery := n.bootstrapConfig()
 	discovery.ExplainRefusal = otherChains.explain
+	discovery.ResolveRefusal = n.admission.resolveRefusal
 	n.connector, err = bootstrap.New(n.host, discovery)
 	return err
 }

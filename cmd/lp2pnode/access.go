@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api"
@@ -60,19 +58,6 @@ func (a *accessOptions) certificate(log *slog.Logger) (*tlsfile.Certificate, err
 		return nil, usagef("%w; check --tls-cert and --tls-key", err)
 	}
 	return cert, nil
-}
-
-// withTLS returns the API's listener with TLS, if there is a certificate. Its names become names of the API.
-func (o *options) withTLS(l net.Listener, log *slog.Logger) (net.Listener, error) {
-	cert, err := o.access.certificate(log)
-	if cert == nil {
-		return l, err
-	}
-	if end := cert.Expires(); time.Now().After(end) {
-		log.Warn("the API's certificate has expired; renew its files", "path", o.access.certFile, "expired", end)
-	}
-	o.apiHosts = slices.Concat(o.apiHosts, cert.Names())
-	return cert.Listen(l), nil
 }
 
 // checkCertificate returns why the node could not serve TLS, or why clients refuse it now or soon.

@@ -40,7 +40,7 @@ func (o *options) adoptsChain() bool {
 // adoptChain asks the bootstrap peers for their chain, and returns the settings for it. If none hands
 // out a chain, they are those for the built-in one. It writes nothing.
 func (c *cli) adoptChain(ctx context.Context, o *options, log *slog.Logger) (*options, error) {
-	if err := o.tryPorts(); err != nil { // before the user has waited
+	if err := o.checkPorts(); err != nil { // before the user has waited
 		return nil, err
 	}
 	found, err := o.fetchChain(ctx, o.node.Bootstrap, startPatience)

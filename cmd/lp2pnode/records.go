@@ -119,7 +119,11 @@ func (l *listing) parseTimes() error {
 		if err != nil {
 			return fmt.Errorf("--until: %w", err)
 		}
-		if l.query.Until = p.End.Add(-time.Millisecond); l.query.Until.Before(l.query.Since) {
+		l.query.Until = p.End.Add(-time.Millisecond)
+		if p.Start.Equal(p.End) && p.End.Equal(l.query.Since) { // The clocks have skipped the whole period.
+			l.query.Until = l.query.Since
+		}
+		if l.query.Until.Before(l.query.Since) {
 			return fmt.Errorf("--until %s is before --since %s", l.until, l.since)
 		}
 	}

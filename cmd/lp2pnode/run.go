@@ -55,23 +55,19 @@ func runNode(ctx context.Context, c *cli) error {
 	if err := o.checkUnlocked(); err != nil {
 		return err
 	}
+	address, err := o.openAPIAddress(ctx, log.Logger)
+	if err != nil {
+		return err
+	}
+	if address != nil {
+		defer address.Close()
+	}
 	if o.adoptsChain() {
 		o, err = c.adoptChain(ctx, o, log.Logger)
 		if ctx.Err() != nil { // as for a node that has started
 			return nil
 		}
 		if err != nil {
-			return err
-		}
-	}
-	listener, err := listenAPI(o.api)
-	if err != nil {
-		return err
-	}
-	if listener != nil {
-		defer listener.Close()
-		o.node.APIURL = "http://" + reachable(listener.Addr().String())
-		if listener, err = o.withTLS(listener, log.Logger); err != nil {
 			return err
 		}
 	}
@@ -86,7 +82,7 @@ func runNode(ctx context.Context, c *cli) error {
 		return err
 	}
 	o.warnOfNewTrial(log.Logger)
-	n, err := node.Open(o.node)
+	n, err := o.openNode(address)
 	if err != nil {
 		return o.openError(err)
 	}
@@ -99,7 +95,7 @@ func runNode(ctx context.Context, c *cli) error {
 	log.human.byTurns.Store(n.Rules().Params.ByTurns())
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
 	c.options = o
-	err = directoryError((&service{c, n, log}).run(ctx, listener))
+	err = directoryError((&service{c, n, log}).run(ctx, address))
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
 	}
@@ -114,13 +110,19 @@ type service struct {
 }
 
 // run runs the node and its API, and prints the banner when both answer.
-func (s *service) run(ctx context.Context, listener net.Listener) error {
+func (s *service) run(ctx context.Context, address *apiAddress) error {
 	g, ctx := errgroup.WithContext(ctx)
-	if o := s.options; listener != nil {
+	if o := s.options; address != nil {
 		server := api.New(s.node, api.Config{
 			Logger: s.log.Logger, Hosts: o.apiHosts, CORSOrigins: o.access.origins, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth,
 		})
-		g.Go(func() error { return server.Serve(ctx, listener) })
+		g.Go(func() error {
+			defer address.Close() // before the node closes, because its requests use the node too
+			return server.Serve(ctx, address.HandOver(ctx, server))
+		})
+		if address.cert != nil {
+			g.Go(func() error { address.cert.Watch(ctx); return nil })
+		}
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
 	g.Go(func() error { return s.reloadOnRequest(ctx) })

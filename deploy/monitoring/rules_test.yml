@@ -446,6 +446,42 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="TimeStampCertificateInvalid", instance="a:9474"}', value: 1}
+  - name: TLSCertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_problem{instance="a:9471", job="lp2pnode", code="tls_expiring"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TLSCertificateExpiring", instance="a:9471"}', value: 1}
+  - name: TLSCertificateExpired
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_check_ok{instance="a:9471", job="lp2pnode", check="tls"}', values: '1x10 0x10'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TLSCertificateExpired", instance="a:9471"}', value: 1}
+  - name: ServeCertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_serve_tls_certificate_expiring{instance="a:9474", job="lp2pnode-serve"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ServeCertificateExpiring", instance="a:9474"}', value: 1}
   - name: TimeStampCertificateWarning
     interval: 1m
     input_series:
