@@ -214,7 +214,7 @@ func (w *writer) change(b *Batch) error {
 		if listed, err := w.disk.isListed(part, tip.Header.Hash); err != nil {
 			return err
 		} else if listed {
-			w.set(part, w.tip.Hash[:])
+			w.set(part, listedValue(part, w.tip.Hash))
 		}
 	}
 	if b.rollback {

@@ -59,6 +59,7 @@ func (s *listSearch) fill(page *RecordPage) error {
 		if err != nil {
 			return err
 		}
+		height &= logHeightMask
 		positions, err := s.positions(height, list)
 		if err != nil {
 			return err

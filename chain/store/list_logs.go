@@ -1,8 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/logdata"
@@ -10,13 +8,25 @@ import (
 
 // The log rows repeat the entries of the list rows that are about logs, so that an audit reads no other
 // records. Batches and links have separate rows, because an audit needs the links of all times.
+//
+// They have the form of list rows, at heights that no chain reaches. Release c6288a6 takes a row that it
+// does not know for damage, but it first removes all list rows above the tip, whenever it opens a store
+// for writing or checks a copy. So it can restore a backup that has them, and run on such a store.
 
 // logsListedKey is to the log rows what listedKey is to the list. They need a key of their own, because
-// some earlier releases move listedKey, and know no log rows.
-var logsListedKey = []byte{metaRow, 'o'}
+// some earlier releases move listedKey, and know no log rows. It sorts before the log rows, so it is gone
+// even if their removal is interrupted.
+var logsListedKey = []byte{listRow, 'a', 0, 0, 0, 0, 0, 0, 0}
+
+// logsListedPrefix precedes the hash in the value of logsListedKey, and makes it the subject of the only
+// entry of a list row.
+var logsListedPrefix = []byte{0, 0, 0, 0, 0, 0, 0, 0, hashSize}
+
+// logHeightMask removes the kind from the height in the key of a log row.
+const logHeightMask = 1<<56 - 1
 
 func logKey(kind logdata.Kind, height uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{logRow, kind[0]}, height)
+	return numberKey(listRow, uint64(kind[0])<<56|height)
 }
 
 // logEntries collects the entries of a block's log rows.
@@ -50,7 +60,7 @@ func (l *logEntries) appendRows(rows []row, b *chain.Block) []row {
 // removeLogsAbove is removeAbove for the log rows.
 func (u *listUpdate) removeLogsAbove(height uint64) error {
 	for _, kind := range []logdata.Kind{logdata.Batches, logdata.Links} {
-		for r, err := range u.disk.rows(logKey(kind, height+1), []byte{logRow, kind[0] + 1}, false) {
+		for r, err := range u.disk.rows(logKey(kind, height+1), []byte{listRow, kind[0] + 1}, false) {
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -26,16 +27,24 @@ func (v view) isListed(part []byte, tip chain.Hash) (bool, error) {
 	if errors.Is(err, ErrNotFound) {
 		return false, nil
 	}
-	return bytes.Equal(value, tip[:]), err
+	return bytes.Equal(value, listedValue(part, tip)), err
+}
+
+// listedValue returns the value of one of listedKeys, if its part is complete up to a block.
+func listedValue(part []byte, block chain.Hash) []byte {
+	if bytes.Equal(part, logsListedKey) {
+		return slices.Concat(logsListedPrefix, block[:])
+	}
+	return block[:]
 }
 
 // partOfList returns the one of listedKeys that vouches for a row, or nil if the row is not of the list.
 func partOfList(key []byte) []byte {
 	switch {
+	case key[0] == listRow && bytes.Compare(key, logsListedKey) >= 0:
+		return logsListedKey
 	case key[0] == listRow, key[0] == organisationRow, key[0] == termRow, key[0] == timeRow, bytes.Equal(key, listedKey):
 		return listedKey
-	case key[0] == logRow, bytes.Equal(key, logsListedKey):
-		return logsListedKey
 	}
 	return nil
 }
@@ -102,7 +111,12 @@ func (u *listUpdate) run() error {
 
 // listed returns the zero value if the store lacks the row, or the block that it names.
 func (v view) listed(part []byte) (chain.Cursor, error) {
-	hash, err := v.hash(part)
+	hash, err := load(v, part, func(key, value []byte) (chain.Hash, error) {
+		if bytes.Equal(key, logsListedKey) {
+			value = bytes.TrimPrefix(value, logsListedPrefix)
+		}
+		return decodeHash(key, value)
+	})
 	var info BlockInfo
 	if err == nil {
 		info, err = v.info(hash)
@@ -122,7 +136,7 @@ func (u *listUpdate) flush(height uint64, least int) error {
 	if err != nil {
 		return err
 	}
-	u.set(u.part, hash[:])
+	u.set(u.part, listedValue(u.part, hash))
 	err = u.db.commit(u.batch, true)
 	u.batch = u.db.NewBatch()
 	return err
@@ -133,7 +147,7 @@ func (u *listUpdate) removeAbove(height uint64) error {
 	if u.isOfLogs() {
 		return u.removeLogsAbove(height)
 	}
-	for list, err := range u.disk.rows(numberKey(listRow, height+1), after(listRow), false) {
+	for list, err := range u.disk.rows(numberKey(listRow, height+1), logsListedKey, false) {
 		if err != nil {
 			return err
 		}

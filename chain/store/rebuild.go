@@ -281,7 +281,7 @@ func (r *rebuild) fetchHandovers(ctx context.Context) error {
 func (r *rebuild) fillLosses(s *Store) error {
 	return r.to.update(true, func(w *writer) (err error) {
 		w.set(listedKey, s.tip.Hash[:]) // the commits in the journal lack it if the old list was incomplete
-		w.set(logsListedKey, s.tip.Hash[:])
+		w.set(logsListedKey, listedValue(logsListedKey, s.tip.Hash))
 		if r.lostReorgs {
 			err = w.renumberReorgs()
 		}

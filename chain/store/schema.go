@@ -41,7 +41,6 @@ const (
 	organisationRow = 'o'
 	termRow         = 'x'
 	timeRow         = 'y'
-	logRow          = 'g'
 )
 
 const (
@@ -215,7 +214,7 @@ var kindNames = map[byte]string{
 	accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 	dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
 	subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
-	listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time", logRow: "log",
+	listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time",
 }
 
 func kindName(kind byte) string {

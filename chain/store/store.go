@@ -19,7 +19,6 @@
 //	'm' 'g'                                   hash of the genesis block
 //	'm' 'l'                                   hash of the block up to which the rows 'l', 'o', 'x' and 'y' are complete
 //	'm' 'm'                                   the cursor of an unfinished migration to the format above
-//	'm' 'o'                                   hash of the block up to which the rows 'g' are complete
 //	'm' 't'                                   hash of the best tip
 //	'h' hash (32)                             work (16, big-endian), source, sum, canonical header
 //	'b' hash (32)                             the canonical array of the block's transactions
@@ -48,8 +47,9 @@
 //	'x' term height (8)                       nothing; that block has a record with the term, which is at most
 //	                                          128 bytes of a name or subject, in lower case and without accents
 //	'y' time (8) height (8)                   nothing; that block has records and this time
-//	'g' 'b' height (8)                        like 'l', with only the batches of logs
-//	'g' 'l' height (8)                        like 'l', with only the starts, ends and names of logs
+//	'l' 'a' 0 (7)                             0 (8), 32 (1), hash of the block up to which the next two rows are complete
+//	'l' 'b' height (7)                        like 'l', with only the batches of logs
+//	'l' 'l' height (7)                        like 'l', with only the starts, ends and names of logs
 //	'r' number (8)                            a reorg: source, fork, old tip, new tip, sum
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since
@@ -264,7 +264,7 @@ func (w *writer) putGenesis() error {
 	w.set(genesisKey, genesis.Hash[:])
 	w.set(tipKey, genesis.Hash[:])
 	w.set(listedKey, genesis.Hash[:])
-	w.set(logsListedKey, genesis.Hash[:])
+	w.set(logsListedKey, listedValue(logsListedKey, genesis.Hash))
 	w.set(formatKey, encodeFormat(CurrentFormat))
 	return errors.Join(
 		w.putBlock(&NewBlock{Block: genesis, Work: rules.GenesisState().Work, Seen: time.UnixMilli(int64(genesis.Timestamp))}),

@@ -318,7 +318,7 @@ func (r *replay) finish(ctx context.Context) error {
 		{genesisKey, genesis[:]},
 		{tipKey, r.tip.Hash[:]},
 		{listedKey, r.tip.Hash[:]},
-		{logsListedKey, r.tip.Hash[:]},
+		{logsListedKey, listedValue(logsListedKey, r.tip.Hash)},
 	} {
 		if err := r.same(want); err != nil {
 			return err
