@@ -12,12 +12,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 // verdict answers a question, after edit has changed the files that the auditor gets.
@@ -50,6 +52,22 @@ func TestATidyHistoryIsPlainlyValid(t *testing.T) {
 		for _, node := range []bool{false, true} {
 			o.want(h.verdict(question{since: 2, until: 4, node: node}, unedited), record.CodeValid)
 		}
+	})
+}
+
+func TestANodeOfAnotherChainVouchesForNothing(t *testing.T) {
+	playCase(t, "write write", func(o oracle, h *history) {
+		q := question{since: 1, node: true, manner: parseSteps("not-current")}
+		o.want(h.verdict(q, unedited), record.CodeValid)
+		of, e := h.handOver(q)
+		options, _ := h.options(q, of, e)
+		cfg := nodetest.Config()
+		cfg.Mine, cfg.Reach = true, false
+		other := nodetest.Open(o.T, cfg)
+		options.Client = (&memoryNode{Node: other, api: api.New(other, api.Config{})}).client()
+		v := must(audit.Series(context.Background(), receiptIn(filepath.Join(h.base, "given")), options))
+		o.want(v, record.CodeNodeSilent)
+		says(o.T, v.Summary, "whose genesis file is not yours")
 	})
 }
 

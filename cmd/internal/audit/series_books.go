@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -59,16 +60,19 @@ func (s *series) newBooks() *books {
 // issuers returns a query for the organisation of the audited key. On a chain without organisations, it
 // returns one for each key that the audit has met.
 func (s *series) issuers(ctx context.Context) ([]client.RecordQuery, error) {
+	params, err := s.Client.Genesis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if s.Genesis != nil && !bytes.Equal(params.Canonical(), s.Genesis.Params.Canonical()) { // It would count no batch at all.
+		return nil, fmt.Errorf("it has the chain %s, whose genesis file is not yours", params.ChainID)
+	}
 	account, err := s.Client.Account(ctx, s.key)
 	if err != nil {
 		return nil, err
 	}
 	if account.Organisation != "" {
 		return []client.RecordQuery{{Organisation: account.Organisation}}, nil
-	}
-	params, err := s.Client.Genesis(ctx)
-	if err != nil {
-		return nil, err
 	}
 	if params.Organisations != nil {
 		return nil, fmt.Errorf("it does not know the organisation of %s, so it may lack the latest records", s.key)

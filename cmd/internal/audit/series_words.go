@@ -182,7 +182,10 @@ func (t *Totals) describe() string {
 	total := 0
 	for _, other := range t.OtherSeries {
 		total += other.Batches
-		if other.Name != "" {
+		sharesName := func(o OtherSeries) bool { return o.Name == other.Name && o.From != other.From }
+		if other.Name != "" && slices.ContainsFunc(t.OtherSeries, sharesName) {
+			others = append(others, fmt.Sprintf("%d of %q from %s", other.Batches, other.Name, other.From))
+		} else if other.Name != "" {
 			others = append(others, fmt.Sprintf("%d of %q", other.Batches, other.Name))
 		} else {
 			others = append(others, fmt.Sprintf("%d of %s without a name", other.Batches, other.From))
