@@ -337,7 +337,7 @@ func (h *histories) settleAccounts() {
 	var repeating sync.WaitGroup
 	for i, user := range historyUsers {
 		for _, name := range h.names[i] {
-			if user.mayRepeat && i == 0 {
+			if user.kind == "file" { // The commands take turns, because each holds the lock of the outbox while it asks.
 				h.repeatUntilDone(i, name)
 			} else if user.mayRepeat {
 				repeating.Go(func() { h.repeatUntilDone(i, name) })
@@ -360,9 +360,12 @@ func (h *histories) settleAccounts() {
 }
 
 func (h *histories) repeatUntilDone(user int, name string) {
-	if !h.try(user, name) && !h.try(user, name) {
-		h.t.Errorf("%s cannot be repeated", name)
+	for range 2 {
+		if h.try(user, name) {
+			return
+		}
 	}
+	h.t.Errorf("%s cannot be repeated", name)
 }
 
 // awaitValidLog waits until the follower's receipts prove all lines at the ledger.
