@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
@@ -128,6 +129,9 @@ func (c *cli) withDataDir(cmd *cobra.Command, run action, more ...string) *cobra
 	return c.withSettings(withPurpose(cmd, toRead), func(ctx context.Context, args []string) error {
 		if c.options.node.DataDir == "" {
 			return usagef("there is no home directory for the data: pass --data-dir")
+		}
+		if err := datadir.CheckLinks(vfs.Default, keysIn(c.options.node.DataDir).Dir()); err != nil { // Keys need no chain.
+			return err
 		}
 		if err := c.options.checkNewDirectory(); err != nil {
 			return err

@@ -73,7 +73,11 @@ func TestDanglingLinkIsRefusedBeforeAnythingIsCreated(t *testing.T) {
 		if err := os.Symlink(target, path); err != nil {
 			t.Fatal(err)
 		}
-		for _, args := range []string{"run --api=off --mdns=false --reach=false --listen=/ip4/127.0.0.1/tcp/0", "chain verify"} {
+		commands := []string{"run --api=off --mdns=false --reach=false --listen=/ip4/127.0.0.1/tcp/0", "chain verify"}
+		if !strings.HasSuffix(link, "chain") {
+			commands = append(commands, "key list", "key new --no-passphrase")
+		}
+		for _, args := range commands {
 			out, err := exec.CommandContext(t.Context(), "lp2pnode", append(strings.Fields(args), "--data-dir", filepath.Join(root, "above/data"))...).CombinedOutput()
 			beside, _ := os.ReadDir(filepath.Dir(path))
 			if exitCode(err) != 1 || !strings.Contains(string(out), path+" is a link to "+target) || strings.Contains(string(out), "new node") || len(beside) != 1 {

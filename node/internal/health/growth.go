@@ -31,7 +31,7 @@ func Notes(f *Facts) []Check {
 	if d.DaysLeft() > ForecastDays || d.Growth != nil { // The warning says more.
 		return nil
 	}
-	detail := fmt.Sprintf("at the %s a day of the last week, the disk is full in %.0f days%s", sizeText(d.Week.BytesPerDay), d.DaysLeft(), describeWriters(d.Week.Writers))
+	detail := fmt.Sprintf("at the %s a day of the last week, the disk is full in %s%s", sizeText(d.Week.BytesPerDay), daysText(d.DaysLeft()), describeWriters(d.Week.Writers))
 	return []Check{{Name: "growth", Code: "disk_forecast", Detail: detail, Fix: f.growthFix(&d.Week, d.Week.Producers)}}
 }
 
@@ -103,4 +103,15 @@ func sizeText(bytes float64) string {
 		return fmt.Sprintf("%.1f MB", bytes/1e6)
 	}
 	return fmt.Sprintf("%.1f GB", bytes/1e9)
+}
+
+// daysText rounds down, as the status does.
+func daysText(days float64) string {
+	switch {
+	case days < 1:
+		return "less than a day"
+	case days < 2:
+		return "1 day"
+	}
+	return fmt.Sprintf("%d days", int(days))
 }
