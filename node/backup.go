@@ -6,16 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -69,13 +66,6 @@ func isSystemFile(name string) bool {
 	}, name)
 }
 
-// areRemains reports whether the names in a directory are none, or only those that a killed backup leaves. The store
-// removes them once it has the lock of the directory, so it leaves a running backup alone.
-func areRemains(names []string) bool {
-	isOther := func(name string) bool { return name != "LOCK" && !strings.HasPrefix(name, "chain.tmp-") }
-	return len(names) == 0 || slices.Contains(names, "LOCK") && !slices.ContainsFunc(names, isOther)
-}
-
 // Progress gets how much of a total is done.
 type Progress func(done, total uint64)
 
@@ -119,21 +109,13 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 	}
 	defer d.working.Unlock()
 	cfg, rules := &d.cfg, d.cfg.rules
-	if err := datadir.CheckLinks(cfg.FS, dir); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrBackupDir, err)
-	}
-	if info, err := cfg.FS.Stat(dir); err == nil && !info.IsDir() { // on Windows, List says that it does not exist
-		return nil, fmt.Errorf("%w: %s is not a directory", ErrBackupDir, dir)
-	}
-	switch names, err := cfg.FS.List(dir); {
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
-	case !areRemains(slices.DeleteFunc(names, isSystemFile)):
-		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
+	target, err := openBackupTarget(cfg.FS, dir)
+	if err != nil {
+		return nil, err
 	}
 	tip, err := write(ctx, dir, job.progress)
 	if errors.As(err, new(*store.LockedError)) {
-		return nil, fmt.Errorf("backup to %s: %w", dir, err)
+		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), target.keep())
 	}
 	b := newBackup(rules, tip)
 	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
@@ -142,7 +124,10 @@ func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Bac
 		err = d.finishBackup(dir, backupManifest{Backup: b, Maker: d.tagBackup(b, source), Snapshot: job.snapshot})
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), removeBackup(cfg.FS, dir))
+		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), target.discard())
+	}
+	if err := target.keep(); err != nil {
+		cfg.Logger.Warn("the backup is complete, but still has the mark of an unfinished one", "dir", dir, "error", err)
 	}
 	cfg.Logger.Info("backup made", "dir", dir, "height", b.Height, "tip", b.Tip)
 	return b, nil
