@@ -169,7 +169,7 @@ func (p repairPeers) Blocks(ctx context.Context, hashes []chain.Hash) ([]*chain.
 
 func (p repairPeers) Hashes(ctx context.Context, after chain.Hash, to chain.Cursor) ([]chain.Hash, error) {
 	return askAnyPeer(p.node, func(id peer.ID) (hashes []chain.Hash, err error) {
-		err = p.node.net.FetchHeaders(ctx, id, []chain.Hash{after}, to, func(h *chain.Header) { hashes = append(hashes, h.Hash) })
+		err = p.node.net.FetchHashes(ctx, id, []chain.Hash{after}, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) })
 		return hashes, err
 	})
 }

@@ -49,7 +49,7 @@ func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) 
 		return err
 	}
 	var hashes []chain.Hash
-	if n.FetchHeaders(ctx, id, locator, to, func(h *chain.Header) { hashes = append(hashes, h.Hash) }) != nil {
+	if n.FetchHashes(ctx, id, locator, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) }) != nil {
 		return n.fetchBackwards(ctx, id, to.Hash, maxSideBranch)
 	}
 	return n.fetchForwards(ctx, id, hashes)
@@ -168,11 +168,14 @@ func (n *Network) addFetched(id peer.ID, blocks []*chain.Block) error {
 
 // FetchHeaders calls visit for each header of a peer's best chain, from the child of a block of the
 // locator up to another block. If it returns nil, all of them lead to that block.
-//
-// It checks hashes and proofs of work, but not the signatures of validators. The hashes do not cover those, so they say
-// nothing about the chain that leads to the block, and they are checked when the blocks are fetched.
 func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error {
-	return n.walkHeaders(ctx, id, locator, to, n.unsigned.DecodeHeader, visit)
+	return n.walkHeaders(ctx, id, locator, to, n.rules.DecodeHeader, visit)
+}
+
+// FetchHashes is like FetchHeaders, but passes on only each block's height and hash, and the hash of its parent. That is
+// much faster on a chain with validators, because hashes do not cover signatures, so it need not check those.
+func (n *Network) FetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(block chain.Cursor, parent chain.Hash)) error {
+	return n.walkHeaders(ctx, id, locator, to, n.unsigned.DecodeHeader, func(h *chain.Header) { visit(h.Cursor(), h.PrevHash) })
 }
 
 // walkHeaders is FetchHeaders with another decoder, which has to check each header's hash.

@@ -1,6 +1,8 @@
 package p2p
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -75,4 +77,50 @@ func TestBranchesAreFetchedInBoundedSteps(t *testing.T) {
 			})
 		})
 	}
+}
+
+// forgingLedger serves a header with another signature, which leaves its hash as it is.
+type forgingLedger struct {
+	*memory
+	right, wrong chain.Signature
+}
+
+func (l forgingLedger) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, error) {
+	lines, err := l.memory.RawHeadersAfter(locator, limit)
+	for i := range lines {
+		lines[i] = bytes.Replace(lines[i], []byte(l.right.String()), []byte(l.wrong.String()), 1)
+	}
+	return lines, err
+}
+
+func TestFetchHeadersPassesNoWrongSignatureOn(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		seed, params := make([]byte, 32), testRules(t, "one").Params
+		me := testRules(t, "one").Sign(chain.Transaction{}, seed).From
+		params.Consensus = "authority"
+		params.Validators = chain.Validators{me: 1}
+		rules := must(chain.NewRules(params))
+		theirs := newMemory(rules)
+		state := theirs.Tip()
+		h := state.NextHeader(me, "", params.SlotStart(1))
+		h.Sign(seed)
+		must(theirs.AddBlocks(chain.Source{}, chain.NewBlock(h, nil)))
+		wrong := h.Signature
+		wrong[0]++
+
+		noSync := func(cfg *Config) { cfg.MaySync = func(peer.ID) bool { return false } }
+		a := start(t, newMemory(rules), nil, noSync)
+		b := start(t, theirs, forgingLedger{theirs, h.Signature, wrong}, noSync)
+		a.dial(t, b)
+		locator := []chain.Hash{h.PrevHash}
+		var blocks []chain.Cursor
+		err := a.FetchHashes(t.Context(), b.host.ID(), locator, h.Cursor(), func(block chain.Cursor, _ chain.Hash) { blocks = append(blocks, block) })
+		if err != nil || len(blocks) != 1 || blocks[0] != h.Cursor() {
+			t.Errorf("want the hash, which does not depend on the signature, got %v: %v", blocks, err)
+		}
+		err = a.FetchHeaders(t.Context(), b.host.ID(), locator, h.Cursor(), func(*chain.Header) { t.Error("a header with a wrong signature is visited") })
+		if !errors.Is(err, chain.ErrInvalid) {
+			t.Errorf("want an invalid header, got %v", err)
+		}
+	})
 }

@@ -34,7 +34,7 @@ func (f *Finalizer) checkDescent(ctx context.Context, id peer.ID) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	displaced := false
-	err = f.net.FetchHeaders(ctx, id, locator, certified, func(h *chain.Header) {
+	err = f.net.FetchHashes(ctx, id, locator, certified, func(h chain.Cursor, _ chain.Hash) {
 		if displaced = displaced || h.Height == final.Height && h.Hash != final.Hash; h.Height >= final.Height && !displaced {
 			cancel() // the usual case
 		}

@@ -45,7 +45,7 @@ type Network interface {
 	AskFinality(ctx context.Context, id peer.ID, request finality.Request, take func(line []byte) error) error
 	AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) ([]*chain.Certificate, error)
 	FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) error
-	FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error
+	FetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(block chain.Cursor, parent chain.Hash)) error
 }
 
 // Config is what a Finalizer needs beside its ledger and network.

@@ -71,13 +71,13 @@ func (f *Finalizer) findTrusted(ctx context.Context, id peer.ID, from chain.Hash
 	}
 
 	search := trustSearch{from: from}
-	err = f.net.FetchHeaders(ctx, id, append(locator, from), decided[len(decided)-1], func(h *chain.Header) {
-		if i := slices.Index(locator, h.PrevHash); i >= 0 && search.last.Height == 0 {
+	err = f.net.FetchHashes(ctx, id, append(locator, from), decided[len(decided)-1], func(block chain.Cursor, parent chain.Hash) {
+		if i := slices.Index(locator, parent); i >= 0 && search.last.Height == 0 {
 			search = earlier[i]
 			search.decided = slices.Clone(search.decided)
 		}
-		search.last = h.Cursor()
-		if h.Hash == f.cfg.Trust {
+		search.last = block
+		if block.Hash == f.cfg.Trust {
 			search.trusted = search.last
 		}
 		if slices.Contains(decided, search.last) {

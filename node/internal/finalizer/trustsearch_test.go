@@ -20,7 +20,7 @@ type breakingPeers struct {
 	sent   int
 }
 
-func (p *breakingPeers) FetchHeaders(_ context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error {
+func (p *breakingPeers) FetchHashes(_ context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(chain.Cursor, chain.Hash)) error {
 	headers := p.chains[id]
 	for _, hash := range locator {
 		at := slices.IndexFunc(headers, func(h chain.Header) bool { return h.Hash == hash })
@@ -32,7 +32,7 @@ func (p *breakingPeers) FetchHeaders(_ context.Context, id peer.ID, locator []ch
 				return io.ErrUnexpectedEOF
 			}
 			p.sent++
-			visit(&h)
+			visit(h.Cursor(), h.PrevHash)
 		}
 		break
 	}
