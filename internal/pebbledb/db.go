@@ -84,9 +84,10 @@ func (d *DB) open() error {
 			return Classify(err)
 		}
 	}
+	options := d.pebbleOptions()
 	opened := make(chan *pebble.DB, 1)
 	err := d.Run(func() error {
-		db, err := pebble.Open(d.path, d.pebbleOptions())
+		db, err := pebble.Open(d.path, options)
 		opened <- db
 		return err
 	})
@@ -95,6 +96,10 @@ func (d *DB) open() error {
 	}
 	d.DB = <-opened
 	d.running.Store(true)
+	_ = d.Run(func() error { // The next write returns a failure.
+		startWaiting(options.Experimental.CompactionScheduler)
+		return nil
+	})
 	return nil
 }
 
@@ -155,7 +160,7 @@ func (d *DB) pebbleOptions() *pebble.Options {
 	}
 	// The default scheduler looks ten times a second whether more compactions may run, which is most
 	// of what an idle node does. Here the limit is always one, and each compaction starts the next.
-	o.Experimental.CompactionScheduler = scheduler{pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest(), &d.damage}
+	o.Experimental.CompactionScheduler = scheduler{pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest(), d}
 	if d.options.Tune != nil {
 		d.options.Tune(o)
 	}

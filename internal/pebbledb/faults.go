@@ -132,23 +132,32 @@ func (d *DB) events() *pebble.EventListener {
 	}
 }
 
-// scheduler starts no compaction after one has met damage. Pebble would try it again each second.
+// scheduler starts no compaction after one has met damage. Pebble would try it again each second. It starts none
+// during pebble.Open either, which would wait for it.
 type scheduler struct {
 	pebble.CompactionScheduler
-	damage *damage
+	db *DB
+}
+
+// startWaiting starts the compaction that has become due during pebble.Open, if there is one. Only the end of another
+// compaction would do that, so it takes a turn and gives it back.
+func startWaiting(s pebble.CompactionScheduler) {
+	if granted, turn := s.TrySchedule(); granted {
+		turn.Done()
+	}
 }
 
 func (s scheduler) Register(goroutines int, db pebble.DBForCompaction) {
-	s.CompactionScheduler.Register(goroutines, compactor{db, s.damage})
+	s.CompactionScheduler.Register(goroutines, compactor{db, s.db})
 }
 
 type compactor struct {
 	pebble.DBForCompaction
-	damage *damage
+	db *DB
 }
 
 func (c compactor) GetAllowedWithoutPermission() int {
-	if c.damage.stopsCompactions.Load() {
+	if !c.db.running.Load() || c.db.damage.stopsCompactions.Load() {
 		return 0
 	}
 	return c.DBForCompaction.GetAllowedWithoutPermission()
