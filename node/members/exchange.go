@@ -117,12 +117,12 @@ func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Doc
 	return Parse(m.list, genesis)
 }
 
-// Offer takes the list of a peer that this node does not admit, if it is newer and the present owner has
-// signed it. The document must come from Ask or Parse, which check its signature.
+// Offer takes the list of a peer that this node does not admit, if it has a higher version and the present
+// owner has signed it. The document must come from Ask or Parse, which check its signature.
 func (l *List) Offer(next *Document) error {
 	l.lock()
 	defer l.unlock()
-	if l.doc == nil {
+	if l.doc == nil || next.Version <= l.doc.Version { // adoptNewer takes some of these, but only members may send them
 		return nil
 	}
 	return l.adoptNewer(next)

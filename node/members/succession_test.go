@@ -199,3 +199,29 @@ func FuzzParseState(f *testing.F) {
 		}
 	})
 }
+
+// TestPeerThatIsNotAdmittedCannotRollTheListBack offers lists that the present owner has signed, and that have a removed member.
+func TestPeerThatIsNotAdmittedCannotRollTheListBack(t *testing.T) {
+	g := newGroup(t, "amx", "a")
+	old := g.node('o').Document()
+	backup := g.node('o').cfg
+	backup.Document = old
+	restored := New(backup)
+	g.must(restored.Add(g.id('n')))
+	_, err := g.node('o').Remove(g.id('x'))
+	g.must(err)
+	g.must(g.node('o').Offer(restored.Document()))
+	if g.admits('o', 'x') {
+		t.Fatal("the owner has taken another list of the same version")
+	}
+
+	g.connect("oam")
+	g.nominate("a", 'a')
+	g.requireOwner("aom", 'a')
+	g.nominate("a", 'o') // who has not signed a new list yet
+	g.connect("am")
+	g.must(g.node('m').Offer(old))
+	if g.admits('m', 'x') {
+		t.Error("a member has taken a list from the first term of its next owner")
+	}
+}
