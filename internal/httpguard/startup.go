@@ -29,7 +29,7 @@ type StartupConfig struct {
 // Startup serves the listener of a service until the service can. It answers /livez and /readyz, and
 // holds all other requests until the service takes over. It is safe for concurrent use.
 //
-// The connections of that time stay with the Startup's own server, which passes their requests to
+// The connections of that time stay with the Startup's own server, which passes one request of each to
 // the service's handler. All later connections go straight to the service's server.
 type Startup struct {
 	cfg      StartupConfig
@@ -132,11 +132,13 @@ func (s *Startup) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Body != http.NoBody {                                // Otherwise net/http is already watching the connection, and a deadline would end the request.
 		_ = limits.SetReadDeadline(time.Now().Add(ReadTimeout))
 	}
+	if r.Header.Get("Upgrade") == "" { // so that the client's next request reaches the service's server, and its limits
+		w.Header().Set("Connection", "close")
+	}
 	if s.hasStarted() {
 		s.handler.ServeHTTP(w, r)
 		return
 	}
-	w.Header().Set("Connection", "close") // so that the client's next request reaches the service's server
 	if probe.URL.Path == "/livez" {
 		WriteHealth(w)
 		return

@@ -1,6 +1,7 @@
 package httpguard
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -88,4 +89,26 @@ func TestFailedStartAnswersNoWaitingRequest(t *testing.T) {
 	wantAnswer(t, s.ask(http.MethodGet, "/livez", ""), "200")
 	s.Close()
 	wantAnswer(t, post, "no answer")
+}
+
+func TestConnectionOfTheStartDoesNotEscapeTheLimitsOfTheService(t *testing.T) {
+	s := newStarting(t)
+	conn, err := net.Dial("tcp", s.listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	wantAnswer(t, s.ask(http.MethodGet, "/livez", ""), "200") // so the earlier connection has been accepted
+	handler := http.NotFoundHandler()
+	server := NewServer(t.Context(), handler, s.cfg.Logger)
+	go func() { _ = Serve(t.Context(), server, s.HandOver(t.Context(), handler)) }() // until the test ends
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusNotFound || !response.Close {
+		t.Errorf("want the service's answer and the end of the connection, got %s and %v", response.Status, response.Header)
+	}
 }
