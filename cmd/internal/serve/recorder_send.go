@@ -97,9 +97,12 @@ func (rec *recorder) finish(ctx context.Context, group []*request, records []rec
 func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 	r.earlier = sent.Transaction
 	if r.earlier == nil { // nothing is on its way
-		rec.finish(ctx, []*request{r}, []recorded{{id: rec.awaitCertainty(ctx, r)}})
+		err := rec.finish(ctx, []*request{r}, []recorded{{id: rec.awaitCertainty(ctx, r)}})[0]
 		if r.hasEnded() {
 			return
+		}
+		if err != nil && !errors.Is(err, errTaken) { // The key has a record, so no refusal of a second one may free it.
+			sent = client.Sent{Err: err}
 		}
 	}
 	why := sent.Err

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"crypto"
 	"encoding/json"
 	"errors"
@@ -95,6 +96,34 @@ func TestRepeatReturnsTheFirstRecordIfItsHistoryPrevailsAfterAll(t *testing.T) {
 		t.Errorf("want record %s, got %s", first, got)
 	}
 	w.wantRecords(1)
+}
+
+// TestKeyWhoseRecordHasReturnedIsNotFreed lets the node refuse a second record, and fail when it is asked for the chain's time.
+func TestKeyWhoseRecordHasReturnedIsNotFreed(t *testing.T) {
+	w := newWorld(t, nil)
+	w.call(http.MethodGet, "/livez", "") // The recorder runs once the gateway answers.
+	rec, key, digest := w.server.recorder, hashOf("key"), hashOf("digest")
+	if _, err := rec.record(t.Context(), key, digest, "text"); err != nil {
+		t.Fatal(err)
+	}
+	first, err := rec.journal.lookUp(key)
+	check(t, err)
+	rec.journal.begin(key, digest, first.ID)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	w.between.Store(new(func(out http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Path == "/v1/status" {
+			cancel()
+			panic(http.ErrAbortHandler)
+		}
+		node.ServeHTTP(out, r)
+	}))
+	r := &request{key: key, digest: digest, done: make(chan struct{})}
+	rec.retry(ctx, r, client.Sent{State: client.SendRefused, Err: &client.Problem{Status: http.StatusBadRequest, Rule: "writer"}})
+	if !errors.Is(r.err, errStopping) {
+		t.Errorf("want the request to wait until the gateway stops, got %v", r.err)
+	}
+	wantID(t, rec.journal, key, first.ID)
 }
 
 func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
