@@ -80,8 +80,9 @@ func (l *life) live(mode rulesMode, actions int) {
 		}
 		l.act()
 		l.pass(l.rng.IntN(5))
-		if (i+1)%(actions/lifeYears) == 0 {
-			l.yearPasses()
+		between := actions / len(stoppedMonths)
+		if (i+1)%between == 0 {
+			l.monthsPass(stoppedMonths[i/between])
 		}
 	}
 	l.awayNodesReturn(0)

@@ -16,11 +16,14 @@ import (
 )
 
 const (
-	lifeYears = 10
+	month = year / 12
 	// maxSideBytes and maxSideFiles bound what a node keeps beside its store.
 	maxSideBytes = 256 << 10
 	maxSideFiles = 24
 )
+
+// stoppedMonths says for how long all nodes are stopped each time. That adds up to ten years.
+var stoppedMonths = [...]int{5, 19, 1, 14, 9, 26, 3, 11, 25, 7}
 
 // years is what a life keeps for longer than a fault lasts.
 type years struct {
@@ -37,15 +40,15 @@ type absence struct {
 	backup *vfs.MemFS // from which it returns, or nil if it keeps its disk
 }
 
-// yearPasses stops all nodes for a year, and starts them again one after the other.
-func (l *life) yearPasses() {
+// monthsPass stops all nodes for some months, and starts them again one after the other.
+func (l *life) monthsPass(months int) {
 	l.settle()
-	l.requireRecordsOnce() // A record that waits for a year would expire.
+	l.requireRecordsOnce() // A record that waits for months would expire.
 	for _, n := range l.Running() {
 		l.Leave(n)
 	}
-	l.logf("a year passes")
-	time.Sleep(year)
+	l.logf("%d months pass", months)
+	time.Sleep(time.Duration(months) * month)
 	for _, i := range l.rng.Perm(len(l.team)) {
 		l.Restart(l.team[i])
 		time.Sleep(time.Duration(l.rng.IntN(3000)) * time.Millisecond)
