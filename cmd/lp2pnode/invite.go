@@ -240,14 +240,19 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 	if err := o.checkUnlocked(); err != nil {
 		return params, stopFirst(err)
 	}
-	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chainOf(o.node.DataDir)); err != nil {
+	known := chainOf(o.node.DataDir)
+	if err := founding.CheckChain(vfs.Default, o.node.DataDir, known); err != nil {
 		return params, directoryError(err)
 	}
 	address, err := node.Address(o.node)
 	if err != nil {
 		return params, directoryError(err)
 	}
-	params, group, err := invite.Join(ctx, token, address, o.node.Agent)
+	ask := invite.Join
+	if known != (chain.Hash{}) { // The node can start without an answer, and its invitation may have ended long ago.
+		ask = invite.JoinOnce
+	}
+	params, group, err := ask(ctx, token, address, o.node.Agent)
 	if err != nil {
 		return params, err
 	}

@@ -23,7 +23,8 @@ const (
 	// start command, and an old invitation must neither delay a start nor bring back an old list.
 	joinedFile     = "joined.txt"
 	maxJoinedBytes = 1 << 20
-	// rejoinTimeout is short, because earlier releases have not noted their invitation.
+	// rejoinTimeout bounds the only attempt. Earlier releases have not noted their invitation, so their
+	// members make that attempt at each start.
 	rejoinTimeout = 10 * time.Second
 )
 

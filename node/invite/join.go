@@ -114,7 +114,7 @@ func (e connectionError) Unwrap() error { return e.error }
 func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
 	began := time.Now()
 	for attempt := 1; ; attempt++ {
-		params, group, err := joinOnce(ctx, t, joiner, agent)
+		params, group, err := JoinOnce(ctx, t, joiner, agent)
 		if !errors.As(err, new(connectionError)) || attempt == maxAttempts || time.Since(began) > retryFor {
 			return params, group, err
 		}
@@ -126,7 +126,8 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 	}
 }
 
-func joinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
+// JoinOnce is Join with a single attempt, for an invitation that may have ended long ago.
+func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	key, _ := t.key()
