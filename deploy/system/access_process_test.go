@@ -112,7 +112,7 @@ func startServer(t *testing.T, program string, config func(address string) (args
 func TestLocalCommandsTakeTheTokenFromTheDataDirectory(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
-	tlstest.Write(t, certFile, keyFile, time.Now().Add(time.Hour))
+	tlstest.Write(t, certFile, keyFile, time.Now().AddDate(1, 0, 0))
 	node, operator := startClosedLedger(t, "--tls-cert", certFile, "--tls-key", keyFile) // which they need not trust
 	if err := os.Mkdir(filepath.Join(operator.home, "folder"), 0o700); err != nil {
 		t.Fatal(err)

@@ -60,7 +60,10 @@ func runRecord(ctx context.Context, p *process, args ...string) (listed []listed
 		return nil, "the node is starting"
 	}
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, "lp2pnode", append([]string{"record", "--wait", "--json", "--api", holder.API}, args...)...)
+	if !slices.Contains(args, "--api") { // Two flags would be a list of nodes.
+		args = append([]string{"--api", holder.API}, args...)
+	}
+	cmd := exec.CommandContext(ctx, "lp2pnode", append([]string{"record", "--wait", "--json"}, args...)...)
 	cmd.Stderr = &errs
 	if out, _ := cmd.Output(); json.Unmarshal(out, &listed) != nil {
 		listed = nil

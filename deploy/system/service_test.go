@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -211,11 +212,19 @@ func TestHangupReloadsTheConfiguration(t *testing.T) {
 // TestHeapHasALimit checks the limit of the profile, which GOMEMLIMIT overrides.
 func TestHeapHasALimit(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	cgo, err := exec.CommandContext(t.Context(), "go", "env", "CGO_ENABLED").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cache float64
+	if strings.TrimSpace(string(cgo)) == "0" { // The store's cache is in the heap then.
+		cache = 64 << 20
+	}
 	for _, row := range []struct {
 		env, profile string
 		want         float64
 	}{
-		{"", "laptop", 144 << 20},
+		{"", "laptop", 144<<20 + cache},
 		{"300MiB", "laptop", 300 << 20},
 	} {
 		t.Setenv("GOMEMLIMIT", row.env)

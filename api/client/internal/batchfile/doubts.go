@@ -44,7 +44,7 @@ func (f *File) readDoubts() (doubts []doubt, _ error) {
 		err = json.Unmarshal(raw, &doubts)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w (if it is damaged, remove it, and check the log with verify --current)", f.doubtsPath(), err)
+		return nil, fmt.Errorf("cannot read %s: %w (if it is damaged, remove it, and verify the log at a node)", f.doubtsPath(), err)
 	}
 	return doubts, nil
 }
@@ -123,7 +123,7 @@ func (f *File) recordDoubted(ctx context.Context, s Chain, d doubt) (err error) 
 	batches := make([]record.Batch, len(d.Batches))
 	for i, text := range d.Batches {
 		if batches[i], err = record.ParseBatch(text); err != nil {
-			return fmt.Errorf("cannot read %s: %w (remove it, and check the log with verify --current)", f.doubtsPath(), err)
+			return fmt.Errorf("cannot read %s: %w (remove it, and verify the log at a node)", f.doubtsPath(), err)
 		}
 	}
 	if len(batches) == 0 {
