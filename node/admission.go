@@ -34,7 +34,7 @@ type Admission struct {
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
 	trustReached atomic.Bool // Config.Trust is final here
-	otherOwners  sync.Map    // has the ids of the configured peers whose last list was that of an unknown owner
+	otherOwners  *sync.Map   // has the ids of the configured peers whose last list was that of an unknown owner
 }
 
 // Admission returns the invitations and the members.
@@ -47,7 +47,7 @@ const relaySearchTime = time.Minute
 // directory yet.
 func newAdmission(n *Node, firstRun bool) (*Admission, error) {
 	cfg := &n.cfg
-	a := &Admission{node: n, invited: invite.NewList(invite.Config{
+	a := &Admission{otherOwners: new(sync.Map), node: n, invited: invite.NewList(invite.Config{
 		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, n.log, decodeInvitations),
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
