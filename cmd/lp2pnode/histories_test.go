@@ -79,7 +79,8 @@ func TestClientsStayOnOneHistory(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newHistories(t, seed, scene.validators)
 				defer h.close()
-				if h.refusesRecoveries = scene.refuse; scene.balancer {
+				h.refusesRecoveries = scene.refuse
+				if scene.balancer {
 					h.address = balancerAddress
 				}
 				h.startServices()
@@ -230,6 +231,7 @@ func (h *histories) loseQuorum(remaining ...*virtualNode) chain.Recovery {
 	h.note("the quorum is lost")
 	h.nodes[2].stop()
 	h.nodes[3].stop()
+	time.Sleep(3 * time.Second) // Their last votes arrive, and may still make a block final.
 	first := h.nodes[0]
 	direct := client.New(virtualAddress(0))
 	direct.HTTP.Transport = h.virtualNetwork
