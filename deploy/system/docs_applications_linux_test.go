@@ -13,53 +13,105 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// TestApplicationOnItsPageWorks builds and tests the Go of docs/applications.md outside the repository,
-// runs the commands that follow it, and compares the responses with the page.
+const applicationsPage = "docs/applications.md"
+
+// TestApplicationOnItsPageWorks builds and tests the Go of docs/applications.md outside the repository, and
+// runs it and the registry with the page's commands on each chain that a reader may have.
 func TestApplicationOnItsPageWorks(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
 	if !ownNetwork(t) {
 		return
 	}
-	page := readPage(t, "applications.md")
-	blocks := map[string]string{}
-	for _, m := range regexp.MustCompile("(?s)```(go|json)\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		blocks[m[1]] += m[2]
+	page := applicationPage{text: readPage(t, "applications.md"), blocks: map[string]string{}}
+	for _, m := range regexp.MustCompile("(?s)```(go|json)\n(.*?)```").FindAllStringSubmatch(page.text, -1) {
+		page.blocks[m[1]] += m[2]
 	}
-	program := buildApplication(t, blocks["go"])
-	commands := documentedCommands(t, "docs/applications.md")
-	first := slices.IndexFunc(commands, func(c documentedCommand) bool { return strings.Contains(c.line, "genesis new stock.json") })
-	if first < 0 {
-		t.Fatal("the page creates no chain")
+	page.stock = buildApplication(t, page.blocks["go"])
+	page.registry = filepath.Join(t.TempDir(), "registry")
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", page.registry, "../../examples/registry")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
-	r := newReader(t)
-	var id, responses string
-	for _, c := range commands[first:] {
-		switch {
-		case strings.HasPrefix(c.line, "lp2pnode --genesis "):
-			r.do(c.line)
-			r.peer = r.launch(program) // so that the reader ends it
-			nodetest.Await(t, "the application", func() bool {
-				return r.shell(t.Context(), "curl -fs http://127.0.0.1:8080/v1/state/range").Run() == nil
-			})
-		case c.line == "lp2pnode key new":
-			r.do(c.line + " --no-passphrase")
-		case strings.HasPrefix(c.line, "lp2pnode record "):
-			id = r.field(c.line, "id")
-		case strings.HasPrefix(c.line, "curl "):
-			typed := strings.NewReplacer("/ID?", "/"+id+"?", "wait=10", "wait=60").Replace(c.line)
-			responses += strings.ReplaceAll(r.output(typed), id, "ID")
-		default:
-			r.do(c.line)
+	var commands []string
+	for _, c := range documentedCommands(t, applicationsPage) {
+		commands = append(commands, c.line)
+	}
+	besideNode := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "registry -node ") })
+	ofStock := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "lp2p.app:stock:") })
+	if besideNode < 1 || ofStock < besideNode {
+		t.Fatalf("want the registry alone, the registry beside a node, and then the stock, got %q", commands)
+	}
+
+	t.Run("trial chain", func(t *testing.T) {
+		p := &programmer{reader: newReader(t), isMined: true}
+		p.startTrialChain()
+		page.followRegistry(p, commands[:besideNode])
+		p.prepareKey()
+		p.expect("! "+page.stock+" 2>&1", "has no validators")
+		p.stop()
+	})
+	t.Run("test ledger", func(t *testing.T) {
+		p := &programmer{reader: newReader(t)}
+		p.startTestLedger()
+		page.followStock(p, commands[ofStock:])
+		p.stop()
+	})
+	t.Run("founded ledger", func(t *testing.T) {
+		p := &programmer{reader: foundOnDefaultPorts(t)}
+		page.followRegistry(p, commands[besideNode:ofStock])
+		page.followStock(p, commands[ofStock:])
+	})
+}
+
+// applicationPage is docs/applications.md with its compiled programs.
+type applicationPage struct {
+	text            string
+	blocks          map[string]string // the code of each language
+	stock, registry string            // paths
+}
+
+// startApplication runs a program until it serves its state, and returns its output and a function that ends it.
+func startApplication(p *programmer, line string) (out *lockedBuffer, stop func()) {
+	out, stop = p.background(line)
+	nodetest.Await(p.t, line, func() bool {
+		return p.shell(p.t.Context(), "curl -fs http://127.0.0.1:8080/v1/state/range").Run() == nil
+	})
+	return out, stop
+}
+
+// followRegistry starts the registry with the first command, and runs the others, of which the last claims a name.
+func (a applicationPage) followRegistry(p *programmer, commands []string) {
+	_, stop := startApplication(p, strings.Replace(commands[0], "go run ./examples/registry", a.registry, 1))
+	defer stop()
+	last := len(commands) - 1
+	for _, line := range commands[1:last] {
+		if strings.HasPrefix(line, "lp2pnode key import ") {
+			line += " --no-passphrase"
 		}
+		p.output(line)
+	}
+	p.expect(commands[last]+" --fail", `12D3KooW\w+`)
+}
+
+// followStock runs the page's own application and the commands that call it, and compares the responses with the page.
+func (a applicationPage) followStock(p *programmer, commands []string) {
+	p.prepareKey()
+	out, stop := startApplication(p, a.stock)
+	defer stop()
+	id := p.field(commands[0], "id")
+	responses := ""
+	for _, line := range commands[1:] {
+		typed := strings.NewReplacer("/ID?", "/"+id+"?", "wait=10", "wait=60").Replace(line)
+		responses += strings.ReplaceAll(p.output(typed), id, "ID")
 	}
 	heights := regexp.MustCompile(`height":[1-9]\d*`)
-	if responses == "" || heights.ReplaceAllString(responses, "") != heights.ReplaceAllString(blocks["json"], "") {
-		t.Errorf("want the responses\n%sgot\n%s", blocks["json"], responses)
+	if responses == "" || heights.ReplaceAllString(responses, "") != heights.ReplaceAllString(a.blocks["json"], "") {
+		p.t.Errorf("want the responses\n%sgot\n%s", a.blocks["json"], responses)
 	}
-	printed := regexp.MustCompile(`(?m)^result .*$`).FindString(r.log.String())
-	if printed == "" || !strings.Contains(page, "prints `"+printed+"`") {
-		t.Errorf("the page does not say that the program prints %q", printed)
+	printed := regexp.MustCompile(`(?m)^result .*$`).FindString(out.String())
+	if printed == "" || !strings.Contains(a.text, "prints `"+printed+"`") {
+		p.t.Errorf("the page does not say that the program prints %q", printed)
 	}
 }
 

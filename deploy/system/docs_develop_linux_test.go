@@ -19,7 +19,7 @@ import (
 const developPage = "docs/develop.md"
 
 // TestExamplesWorkOnALedgerWithAToken runs the commands and programs of docs/develop.md on the default
-// ports, both on the page's test ledger and on one from the command found.
+// ports: on a mined chain like the README's, on the page's test ledger, and on one from the command found.
 func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
@@ -38,6 +38,13 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	t.Run("trial chain", func(t *testing.T) {
+		p := &programmer{reader: newReader(t), programs: programs, isMined: true}
+		p.startTrialChain()
+		p.followPage()
+		p.recordThroughGateway()
+		p.stop()
+	})
 	t.Run("test ledger", func(t *testing.T) {
 		p := &programmer{reader: newReader(t), programs: programs}
 		p.startTestLedger()
@@ -47,26 +54,38 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 		p.stop()
 	})
 	t.Run("founded ledger", func(t *testing.T) {
-		dir := newReader(t).dir
-		north := newParty(t, "north", dir, "LP2P_REACH=false", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9470", "LP2P_CORS_ORIGINS=http://localhost:3000")
-		all := []*party{north, loopbackParty(t, "east", dir)}
-		north.begin(foundingCommand(north, all), false)
-		north.sees(invitationOnScreen)
-		all[1].begin(foundingCommand(all[1], all), false)
-		confirmAll(all)
-		north.output("cp " + defaultData + "/genesis.json .")
-		p := &programmer{reader: north.reader, programs: programs}
+		p := &programmer{reader: foundOnDefaultPorts(t), programs: programs}
 		p.followPage()
 		p.recordThroughGateway()
 		p.expect("curl -si -H 'Origin: http://localhost:3000' http://127.0.0.1:9471/v1/records", `(?s)^HTTP/1.1 401.*Allow-Origin: http://localhost:3000`)
 	})
 }
 
+// foundOnDefaultPorts founds a ledger of two organisations, and returns the reader on the founder's machine.
+func foundOnDefaultPorts(t *testing.T) *reader {
+	dir := newReader(t).dir
+	north := newParty(t, "north", dir, "LP2P_REACH=false", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9470", "LP2P_CORS_ORIGINS=http://localhost:3000")
+	all := []*party{north, loopbackParty(t, "east", dir)}
+	north.begin(foundingCommand(north, all), false)
+	north.sees(invitationOnScreen)
+	all[1].begin(foundingCommand(all[1], all), false)
+	confirmAll(all)
+	north.output("cp " + defaultData + "/genesis.json .")
+	return north.reader
+}
+
+// The page says that these commands are for only one kind of chain.
+var (
+	onlyOnLedger     = regexp.MustCompile(`token add|export LP2P_TOKEN|writer add|member add|final=true|--api off`)
+	onlyOnMinedChain = regexp.MustCompile(`/v1/genesis|/ID/receipt$|verify receipt.json$`)
+)
+
 // programmer follows docs/develop.md.
 type programmer struct {
 	*reader
 	programs string // the directory of the compiled examples
 	token    string
+	isMined  bool // the chain is open, and has no validators
 }
 
 // expect runs a command whose output must match a pattern, and returns the last group of the match.
@@ -96,6 +115,13 @@ func (p *programmer) background(line string) (out *lockedBuffer, stop func()) {
 	}
 }
 
+// startTrialChain starts a node and makes a key as the README does. The chain is the built-in one with quicker blocks.
+func (p *programmer) startTrialChain() {
+	p.output("lp2pnode genesis new quick.json --chain-id lan --interval 200ms --difficulty 2000")
+	p.start("lp2pnode --genesis quick.json")
+	p.output("lp2pnode key new --no-passphrase")
+}
+
 func (p *programmer) startTestLedger() {
 	admin := ""
 	for _, c := range documentedCommands(p.t, developPage) {
@@ -111,22 +137,52 @@ func (p *programmer) startTestLedger() {
 	}
 }
 
-// followPage runs everything that needs a ledger, except for the gateway.
+// commands returns the page's commands for the running node's chain: those that prepare the key, and those
+// of the examples after them.
+func (p *programmer) commands() (preparation, examples []string) {
+	forOtherChain := onlyOnMinedChain
+	if p.isMined {
+		forOtherChain = onlyOnLedger
+	}
+	next := &preparation
+	for _, c := range documentedCommands(p.t, developPage) {
+		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
+		case has("go mod "):
+			next = &examples
+		case has("~/test"), has(":9474/"), forOtherChain.MatchString(c.line):
+		default:
+			*next = append(*next, c.line)
+		}
+	}
+	return preparation, examples
+}
+
+// prepareKey leaves a key that may write in record.key.
+func (p *programmer) prepareKey() {
+	preparation, _ := p.commands()
+	for _, line := range preparation {
+		switch {
+		case strings.Contains(line, "token add"):
+			p.token = p.expect(line, `LP2P_TOKEN=(\S+)`)
+		case line == "export LP2P_TOKEN=TOKEN":
+			p.set("LP2P_TOKEN", p.token)
+		default:
+			p.output(line)
+		}
+	}
+}
+
+// followPage runs everything that needs a node, except for the gateway.
 func (p *programmer) followPage() {
+	p.prepareKey()
 	goRun := regexp.MustCompile(`^go run \./(examples/)?`)
 	var id string
-	var ran []string
-	for _, c := range documentedCommands(p.t, developPage) {
-		has := func(part string) bool { return strings.Contains(c.line, part) }
-		line := goRun.ReplaceAllLiteralString(c.line, p.programs+"/")
+	_, commands := p.commands()
+	for _, command := range commands {
+		has := func(part string) bool { return strings.Contains(command, part) }
+		line := goRun.ReplaceAllLiteralString(command, p.programs+"/")
 		line = strings.NewReplacer("python3 ", python()+" ", "/ID/", "/"+id+"/").Replace(line)
 		switch {
-		case has("~/test"), has(":9474/"), has("go mod "):
-			continue
-		case has("token add"):
-			p.token = p.expect(line, `LP2P_TOKEN=(\S+)`)
-		case has("export LP2P_TOKEN=TOKEN"):
-			p.set("LP2P_TOKEN", p.token)
 		case has("./client "):
 			p.expect(line, `^VALID: report.pdf was on record by .* UTC.*\n$`)
 		case has("./embedded "):
@@ -135,6 +191,12 @@ func (p *programmer) followPage() {
 			id = p.expect(line, `(?s)^sent as (\w{64})\n.*has the record\n$`)
 		case has("/receipt?final=true"):
 			p.output(line + " --retry 20 --retry-all-errors --retry-delay 1") // as the page says for status 409
+		case has("/ID/receipt"):
+			confirmed := p.status("").Height + 6
+			nodetest.Await(p.t, "six confirmations", func() bool { return p.status("").Height >= confirmed })
+			p.output(line)
+		case has("/v1/events"):
+			p.requireBlockEvent(line, "event: start", "event: block")
 		case has("lp2pnode verify"):
 			p.expect(line, `^VALID`)
 		case has("/v1/receipts/verify"):
@@ -146,10 +208,9 @@ func (p *programmer) followPage() {
 		default:
 			p.output(line)
 		}
-		ran = append(ran, c.line)
 	}
-	for _, example := range []string{"./client", "./embedded", "record.py", "record.mjs", "./examples ", "read.py", "read.mjs", "subscribe"} {
-		if !strings.Contains(strings.Join(ran, "\n"), example) {
+	for _, example := range []string{"./client", "./embedded", "record.py", "record.mjs", "./examples ", "read.py", "read.mjs", "/v1/events", "subscribe"} {
+		if !strings.Contains(strings.Join(commands, "\n"), example) {
 			p.t.Errorf("the page does not run %s", example)
 		}
 	}
@@ -189,27 +250,64 @@ func (p *programmer) requireGossip(line string) {
 	}
 }
 
-// requireEventsOverWebSocket opens the page's WebSocket with the page's subprotocols. Node.js 18 has no client for it.
+// requireBlockEvent runs a program that follows the chain, and awaits the start of its stream and then a block.
+func (p *programmer) requireBlockEvent(program, start, block string) {
+	p.t.Helper()
+	out, stop := p.background(program)
+	defer stop()
+	nodetest.Await(p.t, start, func() bool { return strings.Contains(out.String(), start) })
+	p.recordForStream()
+	nodetest.Await(p.t, block, func() bool { return strings.Contains(out.String(), block) })
+}
+
+// recordForStream causes a block, which an idle ledger would not produce.
+func (p *programmer) recordForStream() {
+	p.output("lp2pnode record --key app --again --wait=false --text 'for the stream'")
+}
+
+// requireEventsOverWebSocket opens the page's WebSocket from Go, because Node.js 18 has no client for it. If this
+// machine's Node.js has one, it also runs the page's program.
 func (p *programmer) requireEventsOverWebSocket() {
 	p.t.Helper()
-	example := regexp.MustCompile(`"(ws://[^"]+)", \["(\w+)", "([\w.]+)" \+ process.env.LP2P_TOKEN\]`).FindStringSubmatch(readPage(p.t, "develop.md"))
+	example := regexp.MustCompile("```js\n([^`]*" + `"(ws://[^"]+)", token \? \["(\w+)", "([\w.]+)" \+ token\]` + "[^`]*)```").
+		FindStringSubmatch(readPage(p.t, "develop.md"))
 	if example == nil {
-		p.t.Fatal("the page opens no WebSocket with a token")
+		p.t.Fatal("the page opens no WebSocket with an optional token")
 	}
-	conn, _, err := websocket.Dial(p.t.Context(), example[1], &websocket.DialOptions{Subprotocols: []string{example[2], example[3] + p.token}})
+	code, url := example[1], example[2]
+	var options websocket.DialOptions
+	if p.token != "" {
+		options.Subprotocols = []string{example[3], example[4] + p.token}
+	}
+	conn, _, err := websocket.Dial(p.t.Context(), url, &options)
 	if err != nil {
 		p.t.Fatal(err)
 	}
 	defer func() { _ = conn.CloseNow() }()
-	for _, want := range []string{"start", "final"} {
+	nextEvent := func() string {
 		_, raw, err := conn.Read(p.t.Context())
 		if err != nil {
 			p.t.Fatal(err)
 		}
 		var message struct{ Event string }
-		if err := json.Unmarshal(raw, &message); err != nil || message.Event != want {
-			p.t.Fatalf("want the event %s, got %s, %v", want, raw, err)
+		if err := json.Unmarshal(raw, &message); err != nil {
+			p.t.Fatalf("%s: %v", raw, err)
 		}
+		return message.Event
+	}
+	if got := nextEvent(); got != "start" {
+		p.t.Fatalf("want the event start, got %s", got)
+	}
+	p.recordForStream()
+	for got := nextEvent(); got != "block"; got = nextEvent() {
+		if got != "names" && got != "revert" {
+			p.t.Fatalf("want only the events of blocks, got %s", got)
+		}
+	}
+	const evaluate = "node --experimental-websocket -e "
+	if p.shell(p.t.Context(), evaluate+"WebSocket").Run() == nil {
+		p.set("CODE", code)
+		p.requireBlockEvent(evaluate+`"$CODE"`, `"event":"start"`, `"event":"block"`)
 	}
 }
 
@@ -222,11 +320,15 @@ func (p *programmer) recordThroughGateway() {
 		response, err := http.Get("http://127.0.0.1:9474/readyz")
 		return err == nil && response.Body.Close() == nil
 	})
+	verify := "lp2pnode verify receipt.json --api off --genesis genesis.json"
+	if p.isMined {
+		verify = "lp2pnode verify receipt.json"
+	}
 	for language, interpreter := range map[string]string{"sh": "bash -c", "python": python() + " -c", "js": "node --input-type=module -e"} {
 		_, rest, _ := strings.Cut(page, "```"+language+"\n")
 		code, _, _ := strings.Cut(rest, "```")
 		p.set("CODE", code)
 		p.output("rm receipt.json && " + interpreter + ` "$CODE"`)
-		p.expect("lp2pnode verify receipt.json --api off --genesis genesis.json", `(?s)^VALID.*is paid`)
+		p.expect(verify, `(?s)^VALID.*is paid`)
 	}
 }

@@ -13,7 +13,7 @@ import (
 var readings = [][]string{
 	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
-	{"docs/by-hand.md", "docs/applications.md"},
+	{"docs/by-hand.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
@@ -99,8 +99,6 @@ func (r *reader) prepare(page, line string) {
 		r.forkAndHeal()
 	case has("lab run lesson.toml"):
 		r.output(`printf 'nodes = 3\n[[step]]\nwait = "1s"\ndo = "split"\n' > lesson.toml`)
-	case has("union-registry/owner.key"):
-		r.output("lp2pnode validator address --data-dir union-registry && mv union-registry/node.key union-registry/owner.key")
 	case has("/ID/receipt"):
 		r.startValidator("genesis.json")
 		r.set("ID", r.field("lp2pnode record report.pdf", "id"))
