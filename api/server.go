@@ -39,6 +39,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
@@ -376,7 +377,7 @@ var errorStatuses = []struct {
 		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir, token.ErrName, adoption.ErrRefused,
 	}},
 	{http.StatusConflict, []error{
-		chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
+		ending.ErrEnded, chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
 		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy, token.ErrExists, token.ErrFull, adoption.ErrTooLate,
 	}},
 	{http.StatusInsufficientStorage, []error{chain.ErrWritesPaused}},
@@ -409,6 +410,9 @@ func problemOf(ctx context.Context, log *slog.Logger, operation string, err erro
 			p := newProblem(known.status, "%v", err)
 			if rule, ok := errors.AsType[*chain.RuleError](err); ok {
 				p.Rule, p.Want, p.Got = string(rule.Rule), rule.Want, rule.Got
+			}
+			if errors.Is(err, ending.ErrEnded) {
+				p.Code = ending.Code
 			}
 			if errors.Is(err, mempool.ErrFull) {
 				p.RetryAfter = retryAfter

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -35,7 +36,8 @@ func (in *localInput) Resolve(ctx huma.Context) []error {
 }
 
 func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.Status], error) {
-	final := h.node.Ledger().Final().Cursor // as in the events: the finalizer learns of it later
+	last := ending.LastBlock(h.node.Ledger()) // first, so that the final block is not an earlier one
+	final := h.node.Ledger().Final().Cursor   // as in the events: the finalizer learns of it later
 	tip := h.node.Ledger().Tip()
 	rules := h.node.Rules()
 	network := h.node.Network()
@@ -71,7 +73,8 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
-		if f.Validates {
+		s.Ended = (*client.LastBlock)(last)
+		if f.Validates && s.Ended == nil {
 			s.WaitingVotes = h.waitingVotes(ctx)
 		}
 	}

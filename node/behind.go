@@ -28,7 +28,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 // The codes are writes_paused, catching_up, store_wrong, needs_upgrade, awaits_trust, conflict, and those of CutOff.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
-// takes a round trip, and at most three seconds.
+// takes a round trip, and at most three seconds. A node whose ledger has ended asks nobody.
 func (n *Node) Behind(ctx context.Context) (code, why string) {
 	if code, why = n.KnownBehind(); code != "" || n.rollCall == nil {
 		return code, why
@@ -46,7 +46,7 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 // no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
 // of the validators.
 func (n *Node) CutOff() (code, why string) {
-	if n.net == nil { // A stopped directory has no network.
+	if n.net == nil || n.hasEnded() { // A stopped directory has no network, and an ended ledger needs none.
 		return "", ""
 	}
 	validators, peers := n.ledger.Final().Validators, n.net.Handshaked()

@@ -11,6 +11,7 @@ import (
 // probes says where the node looks for each cause of package condition.
 func probes(n *Node) condition.Probes {
 	return condition.Probes{
+		condition.Ended:                 n.whyEnded,
 		condition.WritesPaused:          n.whyPaused,
 		condition.SignerFails:           n.whyNoSignature,
 		condition.CannotSeal:            n.whyNoSeal,

@@ -124,6 +124,9 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Pace: d.cfg.Pace, Observe: m.observeBlock,
 		OnStored: func(b *chain.Block) { d.blocks.Add(b, d.cfg.Now()) },
 	})
+	if err == nil {
+		d.updateEndMarker()
+	}
 	return err
 }
 
@@ -140,6 +143,7 @@ func (d *Directory) logCreation() {
 func (d *Directory) Close() error {
 	var errs []error
 	if d.store != nil {
+		d.updateEndMarker() // after an import, or a stop just after the end
 		errs = append(errs, d.store.Close())
 	}
 	if d.lock != nil {
@@ -167,6 +171,7 @@ func (d *Directory) Recover(r chain.Recovery) error {
 	if err := d.ledger.Finality().Recover(r); err != nil {
 		return err
 	}
+	d.updateEndMarker()
 	return d.endAutomaticBans()
 }
 

@@ -19,7 +19,7 @@ type finalityLog struct {
 	failing map[string]int // how many checks failed at the last report, by its message
 }
 
-// watchFinality keeps the log up to date until ctx ends. It also keeps the watch for records that are left out going
+// watchFinality keeps the log up to date until ctx or the ledger ends. It also keeps the watch for records that are left out going
 // while nobody asks for the node's health.
 func (n *Node) watchFinality(ctx context.Context) {
 	l := finalityLog{log: n.log, missing: map[chain.Address]bool{}, failing: map[string]int{}}
@@ -28,6 +28,9 @@ func (n *Node) watchFinality(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick:
+			if n.hasEnded() {
+				return
+			}
 			l.update(n.allFacts())
 		}
 	}

@@ -72,6 +72,9 @@ func (d *Directory) Incomplete() error {
 	if d.nodeIncomplete != nil {
 		return d.nodeIncomplete()
 	}
+	if d.hasEnded() && !datadir.HasAside(d.cfg.FS, d.cfg.dir) { // The note may name a block above the end.
+		return nil
+	}
 	return checkComplete(d.cfg.FS, d.cfg.dir, d.reached())
 }
 
@@ -135,6 +138,8 @@ func (c *catchUp) update(n *Node) uint64 {
 	defer c.mu.Unlock()
 	age := n.cfg.Now().Sub(time.UnixMilli(int64(n.ledger.Tip().Tip.Timestamp)))
 	switch state := n.net.Sync(); {
+	case n.hasEnded():
+		c.target = 0
 	case lagsFar(state, n.cfg.Params.BlockInterval(), n.ledger.RulesVersion(), age):
 		c.target = state.Target
 	case n.reached() >= c.target && (c.target > 1 || !state.MustCatchUp()):

@@ -161,6 +161,7 @@ func (s scrape) chain(n *Node) {
 	s.gauge("lp2pnode_difficulty_hashes", "Difficulty of the tip: the expected number of hashes.", float64(state.Tip.Difficulty))
 	s.gauge("lp2pnode_block_interval_seconds", "Time between two blocks that the chain aims at.", n.cfg.Params.BlockInterval().Seconds())
 	s.gauge("lp2pnode_tip_age_seconds", "Time since the timestamp of the tip, or since the start if the tip is genesis.", n.TipAge().Seconds())
+	s.gauge("lp2pnode_ledger_ended", "1 if the validators have ended the ledger. Its last block is then the tip.", oneIf(n.hasEnded()))
 	s.gauge("lp2pnode_future_blocks", "Blocks that wait until their timestamp is no longer too far ahead.", float64(n.ledger.FutureBlocks().Len()))
 	s.gauge("lp2pnode_ledger_busy_seconds", "How long the current operation of the ledger has taken so far.", n.ledger.Busy().Seconds())
 

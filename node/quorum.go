@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
 
 // rollCallEvery is how often the node repeats a roll call that has found no quorum, so that its warning ends by itself.
@@ -39,7 +40,14 @@ func (n *Node) whyNoQuorum() string {
 // callRoll asks the validators for their last final block, and returns why the node is behind them as Behind does.
 func (n *Node) callRoll(ctx context.Context) (code, why string) {
 	peers := len(n.net.Handshaked())
-	r := n.rollCall.Check(ctx)
+	var r rollcall.Result
+	if !n.hasEnded() {
+		r = n.rollCall.Check(ctx)
+	}
+	if n.hasEnded() { // perhaps only during the call
+		r.Current = true
+		r.Later = 0
+	}
 	if !r.Current && r.Later == 0 {
 		why = fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
 		if ctx.Err() == nil {

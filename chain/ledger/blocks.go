@@ -31,7 +31,7 @@ func (l *Ledger) CheckHeader(h *chain.Header) error {
 
 // checkParent returns the state after the parent of a block, if blocks can be added to it.
 func (v *verifier) checkParent(h *chain.Header) (parent chain.State, err error) {
-	if err := v.ledger.WritesPaused(); err != nil {
+	if err := cmp.Or(v.ledger.refuseBlocks(), v.ledger.WritesPaused()); err != nil {
 		return parent, err
 	}
 	if err := v.knownInvalid(h); err != nil {
@@ -169,6 +169,9 @@ func (v *verifier) stageNext(b *chain.Block, parent *stagedBlock) (next stagedBl
 	}
 	if parent == nil {
 		if next.stored, err = v.ledger.Has(b.Hash); err != nil || next.stored {
+			return next, err
+		}
+		if err := v.ledger.refuseBlocks(); err != nil {
 			return next, err
 		}
 		parent = &stagedBlock{}

@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // ErrConflict means that a final block does not descend from the last final one, or that the
@@ -21,6 +22,8 @@ var ErrConflict = errors.New("decisions of the validators conflict")
 // Finality applies the decisions of the validators to a ledger. It is safe for concurrent use.
 // Below, mu is the lock of the ledger.
 type Finality struct {
+	endingHook
+
 	ledger    *Ledger
 	turns     *lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
 	conflict  atomic.Pointer[error]         // of decisions, or nil; written under mu
@@ -323,7 +326,7 @@ func (f *Finality) Require(c chain.Cursor) error {
 // one. With mu held.
 func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 	for {
-		best, err := f.bestWith(c)
+		best, err := f.tipAfter(c, decision)
 		if err != nil {
 			return err
 		}
@@ -342,6 +345,15 @@ func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 		}
 		return f.ledger.commit(chain.Source{Origin: chain.FromFinality}, batch, best)
 	}
+}
+
+// tipAfter returns where the best chain ends once it has to contain a block. The last decision of a ledger reverts the
+// blocks above it in the batch that saves it, so neither a reader nor a crash finds an ended ledger with more. With mu held.
+func (f *Finality) tipAfter(c chain.Cursor, decision *chain.Handover) (chain.State, error) {
+	if decision != nil && ending.IsLast(decision.After(), f.ledger.rules) {
+		return f.ledger.StateAt(c.Hash)
+	}
+	return f.bestWith(c)
 }
 
 // bestWith returns the end of the best stored chain that contains a block. With mu held.

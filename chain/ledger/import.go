@@ -59,6 +59,8 @@ type ImportResult struct {
 // when its block is stored. It stops at a recovery that is not trusted, with ErrUntrustedRecovery.
 // Nobody else may use the ledger while it adopts a recovery.
 //
+// If the validators have ended the ledger and no recovery follows, it stops at the last block without an error.
+//
 // If a chain with validators had no decision before, the store becomes a copy (store.Finality.IsCopy).
 func (l *Ledger) ImportWith(ctx context.Context, r io.Reader, opts ImportOptions) (sum ImportResult, err error) {
 	d := importer{ledger: l}
@@ -86,6 +88,9 @@ func (l *Ledger) ImportWith(ctx context.Context, r io.Reader, opts ImportOptions
 	})
 	if err = g.Wait(); d.decisions.next != nil {
 		sum.MissingFinal = d.decisions.next.Block()
+	}
+	if errors.Is(err, errImportEnded) {
+		return sum, nil
 	}
 	return sum, err
 }
@@ -205,6 +210,9 @@ func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err e
 func (d importer) addRest(ctx context.Context, w *window) error {
 	for {
 		if err := d.decisions.applyDue(ctx); err != nil || len(w.blocks) == 0 {
+			return err
+		}
+		if err := d.decisions.passEnd(); err != nil {
 			return err
 		}
 		if err := d.markCopy(); err != nil {

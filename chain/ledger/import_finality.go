@@ -162,10 +162,16 @@ func (r *decisionReader) apply(ctx context.Context, d *chain.Handover) error {
 		return nil
 	case d.Recovery == nil:
 		return r.ledger.Finality().Finalize(*d)
-	case !slices.Contains(r.trusted, d.Recovery.Hash()):
-		return fmt.Errorf("recovery %s replaces the validators after block %d: %w", d.Recovery.Hash(), d.Recovery.Height, ErrUntrustedRecovery)
 	}
-	return r.ledger.Finality().Recover(*d.Recovery)
+	return r.adopt(d.Recovery)
+}
+
+// adopt adopts a recovery of the export, if the operator trusts it.
+func (r *decisionReader) adopt(recovery *chain.Recovery) error {
+	if !slices.Contains(r.trusted, recovery.Hash()) {
+		return fmt.Errorf("recovery %s replaces the validators after block %d: %w", recovery.Hash(), recovery.Height, ErrUntrustedRecovery)
+	}
+	return r.ledger.Finality().Recover(*recovery)
 }
 
 // storeHeld makes the block of the last held certificate final, and fills the store's gaps with the others.

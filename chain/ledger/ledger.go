@@ -24,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger/internal/pairs"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
 )
 
 // Config configures a ledger.
@@ -97,6 +98,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}
 	l.finality = &Finality{ledger: l, turns: newCache[chain.Hash, turns](keptStates)}
+	l.finality.endingHook = hooks.NewFinality(l.finality.wouldEnd)
 	if cfg.Pool.MaxPerSender == 0 {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
@@ -134,7 +136,10 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	} else if err := l.finality.finishRecoveries(); err != nil {
 		return nil, err
 	}
-	return l, l.txs.loadPool()
+	if err := l.txs.loadPool(); err != nil {
+		return l, err
+	}
+	return l, l.trimToEnd()
 }
 
 // maxPerSender returns how many transactions of one sender may wait: enough to fill a block.

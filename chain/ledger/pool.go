@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // Transactions keeps the pool consistent with the best chain and with its copy on disk. It is
@@ -145,7 +147,7 @@ func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, res
 
 // addOne adds a transaction to the pool. With mu held.
 func (p *Transactions) addOne(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
-	if err := p.ledger.WritesPaused(); err != nil {
+	if err := cmp.Or(p.ledger.refuseTransactions(), p.ledger.WritesPaused()); err != nil {
 		return mempool.Added{}, err
 	}
 	account, err := p.ledger.accounts.get(t.From)
@@ -263,6 +265,9 @@ func (p *Transactions) MissingTransactions(ids []chain.Hash) ([]chain.Hash, erro
 // MissingRawTransactions is MissingTransactions for a caller that has the bytes of the
 // transactions, which need not be valid. It seldom has to read the store.
 func (p *Transactions) MissingRawTransactions(ids []chain.Hash, raw map[chain.Hash][]byte) ([]chain.Hash, error) {
+	if ending.Holds(p.ledger) {
+		return nil, nil
+	}
 	var missing []chain.Hash
 	var last senderNonce
 	for _, id := range ids {

@@ -35,10 +35,13 @@ func (f *Finality) Recover(r chain.Recovery) error {
 			return err
 		}
 	}
-	if err := f.ledger.store.Finality().SaveRecovery(r); err != nil || !stored {
+	if err := f.ledger.store.Finality().SaveRecovery(r); err != nil {
 		return err
 	}
 	f.adopt(r)
+	if !stored {
+		return nil
+	}
 	on, err := f.ledger.store.OnBestChain(decision.Block())
 	if on {
 		_, err = f.ledger.revertTo(r.Height-1, chain.Source{Origin: chain.FromFinality})

@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // branchError is the error of a branch that cannot be executed.
@@ -146,6 +147,11 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 		l.txs.updatePool(batch)
 		l.templates.stale.send()
 		l.noteChange(old, batch)
+	}
+	if ending.Holds(l) {
+		if err := l.txs.dropAll(); err != nil { // The next start tries again.
+			l.log.Error("cannot update the waiting transactions on disk", "error", err)
+		}
 	}
 	l.changed.send()
 	return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // TxState is the state of a transaction on this node.
@@ -63,6 +64,9 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 		return TxStatus{State: TxPending, Transaction: e.Transaction, Waiting: e.Waiting, Position: position}, nil
 	}
 	removal, _ := p.pool.Removal(id)
+	if ended := ending.Err(p.ledger); ended != nil && removal.Reason != "" && removal.Reason != mempool.RemovedReplaced {
+		return TxStatus{State: TxExpired, Detail: ended.Error()}, nil
+	}
 	again := "send it again with a higher fee"
 	if p.ledger.rules.Params.Organisations != nil { // no fee helps
 		again = "send it again"

@@ -62,6 +62,9 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if err := l.refuseBlocks(); err != nil {
+		return nil, nil, err
+	}
 	tip := l.Tip()
 	least := tip.Tip.Timestamp + 1
 	if l.rules.Params.ByTurns() { // The signer waits for its timestamp, whereas an error would pause it for a second.
@@ -103,6 +106,9 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft
 // choose returns the transactions for a block with so many bytes of space. With mu held.
 func (t *templates) choose(h *chain.Header, space int) ([]*chain.Transaction, error) {
 	l := t.ledger
+	if isLast, err := l.awaitsLastBlock(); isLast || err != nil {
+		return nil, err // A receipt needs a certificate above its block, so the last block has to be empty.
+	}
 	return l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
 		Bytes:          uint64(max(space, 0)),
 		ZeroFeeBytes:   t.zeroFee.at(h.Timestamp),

@@ -29,6 +29,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
 )
 
 // Config limits what a pool keeps. A field that is zero has its default.
@@ -65,6 +66,8 @@ func (c *Config) maxZeroFee() uint64 {
 
 // Pool holds the transactions that wait for a block. It is safe for concurrent use.
 type Pool struct {
+	endingHook
+
 	mu      sync.RWMutex // guards all fields
 	cfg     Config
 	senders map[chain.Address]*sender
@@ -105,7 +108,7 @@ func New(cfg Config) *Pool {
 		panic(err) // the size is not positive
 	}
 	worseEnd := func(a, b *sender) bool { return b.last.before(a.last) }
-	return &Pool{
+	p := &Pool{
 		cfg:     cfg,
 		senders: map[chain.Address]*sender{},
 		ids:     map[chain.Hash]*entry{},
@@ -124,6 +127,8 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
+	p.endingHook = hooks.NewPool(p.dropAll)
+	return p
 }
 
 // Len returns the number of transactions.

@@ -18,9 +18,10 @@ import (
 func newChain(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "chain",
-		Short:   "Verify, export, import or roll back a chain, and make, submit or explain a block.",
+		Short:   "Verify, export, import, roll back or end a chain, and make, submit or explain a block.",
 		Example: "  lp2pnode chain verify",
-	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainMine(c), newChainSubmit(c), newChainExplain(c))
+	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainEnd(c),
+		newChainMine(c), newChainSubmit(c), newChainExplain(c))
 }
 
 func newChainVerify(c *cli) *cobra.Command {

@@ -56,6 +56,9 @@ func printStatus(out *printer, s *client.Status) {
 	if s.Final != nil {
 		out.row("final", finalText(s))
 	}
+	if s.Ended != nil {
+		out.row("ended", endedText(s.Ended))
+	}
 	if byTurns(s) && s.Rules > 0 { // no other chain can change them, and earlier releases do not say
 		out.row("rules", s.Rules)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // OnOrganisation returns the ballot of a proposal.
@@ -30,6 +31,8 @@ func OrganisationGoal(all *client.Organisations, b chain.OrganisationBallot) str
 // ValidatorGoal says what a ballot would change.
 func ValidatorGoal(v *client.Validators, b chain.Ballot) string {
 	switch {
+	case Ends(v, b):
+		return "end the ledger"
 	case b.Power == 0:
 		return "remove " + string(b.Validator)
 	case IsValidator(v, b.Validator):
@@ -75,6 +78,10 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 		if IsPlaceholder(p.Ballot) {
 			continue
 		}
+		if usual, _ := ending.Ballot(powers(v)); p.Ballot == usual {
+			add("validator", ValidatorGoal(v, p.Ballot), job.Count(p.Ballot, v, nil), "chain end NAME, with the name of the ledger")
+			continue
+		}
 		goal, command := ValidatorGoal(v, p.Ballot), "validator propose "+string(p.Validator)
 		if p.Power != 1 {
 			command += fmt.Sprintf(" --power %d", p.Power)
@@ -82,7 +89,7 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 		if p.Power == 0 {
 			command += ", or lp2pnode expel if the node should leave the network too"
 		}
-		if !IsValidator(v, p.Validator) {
+		if !IsValidator(v, p.Validator) && !Ends(v, p.Ballot) {
 			goal += " as a validator"
 			if len(all.Organisations) > 0 && p.Power == 1 {
 				command = "approve LINE --validator, with the line that its organisation has sent you, or lp2pnode " + command

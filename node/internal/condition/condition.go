@@ -34,6 +34,7 @@ const (
 	Liveness                 // it fails a check of /livez
 	Warning                  // it needs an operator, although the node is ready
 	APIWarning               // a Warning that the API adds, from what only the API knows
+	State                    // it is no problem, and the status has a field for it
 )
 
 // Row describes a cause.
@@ -43,6 +44,8 @@ type Row struct {
 	Report  Report
 	Effects Effect
 	Meaning string // for the manual
+
+	UntilEnd bool // the cause is only about future blocks, so it never holds on an ended ledger
 
 	// Fix is the advice for a cause that is reported with the sentence of its probe. It is empty if package health
 	// has a function for the cause.
@@ -97,24 +100,35 @@ func (f Finding) AsBehind() (code, why string) {
 // Why returns the first cause of an effect that holds. It calls only the probes of that effect.
 func (p *Probes) Why(e Effect) Finding {
 	for cause := range count {
-		if table[cause].Effects&e == 0 || p[cause] == nil { // A stopped directory has only some.
+		if table[cause].Effects&e == 0 {
 			continue
 		}
-		if why := p[cause](); why != "" {
+		if why := p.ask(cause); why != "" {
 			return Finding{cause, why}
 		}
 	}
 	return Finding{}
 }
 
+// ask returns why a cause holds, or "".
+func (p *Probes) ask(cause Cause) string {
+	if p[cause] == nil { // A stopped directory has only some.
+		return ""
+	}
+	if table[cause].UntilEnd && p.ask(Ended) != "" {
+		return ""
+	}
+	return p[cause]()
+}
+
 // Reported returns the sentences of all causes that hold, have a probe and are shown with their code.
 func (p *Probes) Reported() map[Cause]string {
 	found := map[Cause]string{}
 	for cause := range count {
-		if p[cause] == nil || table[cause].Report == Unreported {
+		if table[cause].Report == Unreported {
 			continue
 		}
-		if why := p[cause](); why != "" {
+		if why := p.ask(cause); why != "" {
 			found[cause] = why
 		}
 	}

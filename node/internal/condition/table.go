@@ -2,6 +2,7 @@ package condition
 
 import (
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
@@ -9,7 +10,8 @@ import (
 
 // The causes. Those with effects come first, and an earlier one explains a later one.
 const (
-	WritesPaused Cause = iota
+	Ended Cause = iota
+	WritesPaused
 	SignerFails
 	CannotSeal
 	DuplicateKey
@@ -73,10 +75,16 @@ const (
 )
 
 var table = [count]Row{
+	// The ledger itself refuses transactions then, with an error that clients take as final.
+	Ended: {
+		Code: ending.Code, Check: "tip", Report: State, Effects: NoBlocks | NoVotes,
+		Meaning: "The validators have ended the ledger, and the node serves it as an archive.",
+	},
 	// The ledger itself refuses blocks and transactions then, and the finalizer casts no votes that it cannot store.
 	WritesPaused: {
 		Code: "writes_paused", Check: "disk", Report: Readiness, Effects: NoBlocks | Behind, BehindWhy: "it stores no new blocks",
-		Meaning: "The disk is full, so the node stores nothing.",
+		UntilEnd: true,
+		Meaning:  "The disk is full, so the node stores nothing.",
 	},
 	SignerFails: {
 		Code: "signer_failing", Check: "signer", Report: Readiness, Effects: NoVotes,
@@ -111,13 +119,14 @@ var table = [count]Row{
 	},
 
 	// Catching up has four thresholds. A node is often a moment behind its peers, and a claim of more work may be a lie.
-	AwaitsBlocks: {Code: "catching_up", Effects: NoBlocks},
-	FarBehind:    {Code: "catching_up", Effects: Behind},
+	AwaitsBlocks: {Code: "catching_up", Effects: NoBlocks, UntilEnd: true},
+	FarBehind:    {Code: "catching_up", Effects: Behind, UntilEnd: true},
 	CatchingUp: {
 		Code: "catching_up", Check: "sync", Report: Readiness, Effects: NotSynced,
-		Meaning: "A peer has [more work](defence.md#claims-of-more-work).",
+		UntilEnd: true,
+		Meaning:  "A peer has [more work](defence.md#claims-of-more-work).",
 	},
-	PartialChain: {Code: "catching_up", Effects: Incomplete},
+	PartialChain: {Code: "catching_up", Effects: Incomplete, UntilEnd: true},
 
 	// Backups go on, because an operator makes one before an upgrade.
 	Outdated: {
@@ -141,19 +150,22 @@ var table = [count]Row{
 	},
 	ClockWrong: {
 		Code: "clock_wrong", Check: "clock", Report: Readiness,
-		Meaning: "The bootstrap peers agree that [this clock](consensus.md#clocks) is wrong.",
-		Fix:     "set this machine's clock (timedatectl set-ntp true)",
+		UntilEnd: true,
+		Meaning:  "The bootstrap peers agree that [this clock](consensus.md#clocks) is wrong.",
+		Fix:      "set this machine's clock (timedatectl set-ntp true)",
 	},
 	// The miner asks whenever a peer changes, which is too often to compare all clocks. It takes the last comparison.
-	ClockWasWrong: {Code: "clock_wrong", Effects: NoBlocks},
+	ClockWasWrong: {Code: "clock_wrong", Effects: NoBlocks, UntilEnd: true},
 	FutureTip: {
 		Code: "future_tip", Check: "tip", Report: Readiness, Effects: NoBlocks,
-		Meaning: "The tip is ahead of this clock.",
+		UntilEnd: true,
+		Meaning:  "The tip is ahead of this clock.",
 	},
-	Alone: {Code: "no_peers", Effects: Behind},
+	Alone: {Code: "no_peers", Effects: Behind, UntilEnd: true},
 	RememberedUnreachable: {
 		Code: "remembered_unreachable", Check: "peers", Report: Warning, Effects: Behind,
-		Meaning: "None of the [remembered peers](networks.md#remembered-peers) answers.",
+		UntilEnd: true,
+		Meaning:  "None of the [remembered peers](networks.md#remembered-peers) answers.",
 	},
 	Starting: {Effects: NoBlocks},
 
@@ -200,7 +212,7 @@ var table = [count]Row{
 	ValidatorMissing:     {Code: "validator_missing", Check: "validators", Report: Warning, Meaning: "A validator is [missing](validators.md#see-who-votes)."},
 	ValidatorContradicts: {Code: "validator_contradicts", Check: "validators", Report: Warning, Meaning: "A validator has [equivocated](validators.md#avoid-equivocation)."},
 	// Node.Behind does not ask this row, because it makes a new roll call instead.
-	NoQuorum: {Code: "no_quorum", Check: "validators", Report: Warning, Meaning: "The node has found that it reaches no quorum of the validators."},
+	NoQuorum: {Code: "no_quorum", Check: "validators", Report: Warning, UntilEnd: true, Meaning: "The node has found that it reaches no quorum of the validators."},
 
 	PublicAPI:     {Code: problems.PublicAPI, Check: "access", Report: APIWarning, Meaning: "Anybody can read a permissioned ledger through [the API](access.md)."},
 	Removed:       {Code: problems.Removed, Check: "members", Report: APIWarning, Meaning: "The validators have removed this node's organisation."},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -29,11 +30,14 @@ func (f *Finalizer) isFuture(h *chain.Header, now time.Time) bool {
 	return int64(h.Timestamp) > now.UnixMilli()+int64(p.MaxAheadMS()+p.MaxBehindMS())
 }
 
-// timely reports whether this node can vouch for the date of a block. The caller holds mu.
+// timely reports whether this node can vouch for the date of a block, and of its records. The caller holds mu.
 func (f *Finalizer) timely(c chain.Candidate) bool {
 	b, err := f.ledger.Store().BlockInfo(c.Block)
 	if err != nil || f.isFuture(&b.Header, f.cfg.Now()) {
 		return false // it has not arrived, or should not have
+	}
+	if b.Header.TxCount > 0 && hooks.WouldEnd(f.ledger.Finality(), b.Header.Cursor()) {
+		return false // No certificate could follow, so its records would never get receipts (protocol §12.14).
 	}
 	by, tooLate := f.lateness(&b)
 	if now := time.Now(); tooLate && !f.isBehind() && now.After(f.warnLate) {

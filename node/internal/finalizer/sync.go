@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 const (
@@ -109,6 +110,9 @@ func (f *Finalizer) pollPeers(ctx context.Context) error {
 // peersToAsk returns the validators that have to say how this node voted, and another peer if the
 // decision is stalled.
 func (f *Finalizer) peersToAsk(last *finality.Request) (ids []peer.ID) {
+	if ending.Holds(f.ledger) {
+		return nil
+	}
 	peers, stalled := f.net.Handshaked(), f.stalled(last)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -192,6 +196,9 @@ func (f *Finalizer) fetchDecisions(ctx context.Context, id peer.ID) {
 			return
 		}
 		more = a.endsInHandover() && f.halted() == nil
+	}
+	if ending.Holds(f.ledger) {
+		return
 	}
 	for _, c := range append([]chain.Cursor{f.ledger.Certified()}, f.proposed()...) {
 		if c.Height <= f.ledger.Tip().Tip.Height+syncFrom {

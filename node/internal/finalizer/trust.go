@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // Keys of former validators can sign decisions for another chain. So a node with a trusted block
@@ -32,6 +33,9 @@ type trust struct {
 
 // MaySync reports whether the node may fetch the chain of a peer. It never blocks.
 func (f *Finalizer) MaySync(id peer.ID) bool {
+	if ending.Holds(f.ledger) {
+		return false // A peer of an earlier release has more blocks, which can never become final.
+	}
 	source := f.trust.source.Load()
 	return !f.trust.pending.Load() || source != nil && *source == id
 }

@@ -60,6 +60,8 @@ func findStall(f *Facts) Check {
 		return f.reported(condition.Outdated)
 	case f.holds(condition.AwaitsTrust):
 		return f.reported(condition.AwaitsTrust)
+	case f.hasEnded():
+		return passed("finality", "the last block, %d, is final", state.Height)
 	case state.Silent != "":
 		return failed(condition.NotVoting, "", "this validator does not vote: %s", state.Silent)
 	case state.Lag == 0 && f.validates() && !state.hasQuorum(isPresent): // other nodes need not stay connected to the validators

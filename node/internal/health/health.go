@@ -67,7 +67,10 @@ func Alive(busy time.Duration) []Check {
 // Checks returns the checks of readiness. A check that finds nothing itself fails for the first of its causes that a
 // probe has found.
 func Checks(f *Facts) []Check {
-	checks := []Check{checkPeers(f), checkTip(f), checkSync(f), checkDisk(f), checkClock(f), checkStore(f), checkIdentity(f)}
+	checks := liveChecks(f)
+	if f.hasEnded() {
+		checks = archiveChecks(f)
+	}
 	if f.Identity.External {
 		checks = append(checks, passed("signer", "the last signature took %v", f.Identity.SignTime.Round(100*time.Microsecond)))
 	}
@@ -88,6 +91,10 @@ func Checks(f *Facts) []Check {
 	return checks
 }
 
+func liveChecks(f *Facts) []Check {
+	return []Check{checkPeers(f), checkTip(f), checkSync(f), checkDisk(f), checkClock(f), checkStore(f), checkIdentity(f)}
+}
+
 // Warnings returns the problems that need an operator, although the node is ready.
 func Warnings(f *Facts) []Check {
 	var probed []Check
@@ -95,6 +102,9 @@ func Warnings(f *Facts) []Check {
 		if cause.Row().Fix != "" { // The others have functions of their own.
 			probed = append(probed, f.reported(cause))
 		}
+	}
+	if f.hasEnded() {
+		return archiveWarnings(f, probed)
 	}
 	return slices.Concat(
 		LostKey(f.Identity), warnCopiedKey(f), warnRemembered(f), probed, warnOpenMembers(f), warnRecovery(f), warnUnverified(f),

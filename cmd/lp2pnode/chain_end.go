@@ -1,0 +1,160 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
+)
+
+const aboutEnd = `Once validators with more than two thirds of the voting power have voted to end the ledger:
+
+  - Nobody can add a record to it.
+  - Nobody can withdraw or replace a record, so one that is current stays current for ever.
+  - Nobody can report a writer's key as stolen.
+  - No vote can reopen the ledger.
+
+Its records, receipts and proofs stay valid, and a single node can serve them. Do not end a ledger
+whose records may still need to be withdrawn. Upgrade all nodes first, because an earlier release
+does not notice the end, and goes on accepting records that never become final.`
+
+func newChainEnd(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "end NAME",
+		Short: "Vote to end the ledger for good, and keep it as an archive.",
+		Long: `Vote to end the ledger that is called NAME. The name guards against ending the wrong ledger, and
+lp2pnode status shows it. Each validator's operator runs this command, which waits until the vote is
+final. Until enough have voted, the ledger works as before, and lp2pnode validator withdraw takes
+your vote back.
+
+` + aboutEnd,
+		Example: "  lp2pnode chain end union-2026",
+	}
+	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, name string) error {
+		s.fee = cmp.Or(s.fee, "0")
+		s.wait = true
+		return s.voteToEnd(c.keepTrying(ctx), name)
+	}))
+	cmd.Flags().Lookup("wait").Hidden = true // it always waits
+	return withOneAddress(cmd)
+}
+
+// endVote is the JSON of chain end.
+type endVote struct {
+	Ended  *client.LastBlock `json:"ended,omitempty"`
+	Power  uint64            `json:"power,omitempty"` // of the votes so far, while the ledger goes on
+	Needed uint64            `json:"needed,omitempty"`
+}
+
+func (s *sender) voteToEnd(ctx context.Context, name string) error {
+	status, err := s.node.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if name != status.ChainID {
+		return fmt.Errorf("the node keeps the ledger %s, not %.60q, so nothing was sent: choose the node with --data-dir", status.ChainID, name)
+	}
+	if status.Ended != nil {
+		return s.showEnd(status)
+	}
+	if err := ballot.CheckEnd(status); err != nil {
+		return err
+	}
+	if err := s.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+		return err
+	}
+	before, err := s.node.Validators(ctx)
+	if err != nil {
+		return err
+	}
+	b, err := ballot.ToEnd(before, s.key.Address())
+	if err != nil {
+		return err
+	}
+	if !ballot.HasCast(before, s.key.Address(), b) {
+		if err := s.castEnd(ctx, status.ChainID, before, b); err != nil {
+			return err
+		}
+	}
+	return s.showEndVote(ctx, b)
+}
+
+func (s *sender) castEnd(ctx context.Context, name string, before *client.Validators, b chain.Ballot) error {
+	if err := s.keys.confirmEnd(ctx, name); err != nil {
+		return err
+	}
+	order := chain.Transaction{Data: chain.ProposeOrder(b.Validator, b.Power)}
+	result, err := job.Order(ctx, s.node, jobSender{s}, order, func(*job.Error) error {
+		return nil // To lose the quorum is the purpose of this vote.
+	})
+	if result == nil {
+		return err
+	}
+	if result.Done {
+		s.noteReplacedProposal(ctx, b, before)
+		return nil
+	}
+	if rule := brokenRule(result.Err).Rule; rule == chain.RuleRegister || rule == chain.RuleWriter {
+		return nil // The votes of the others have passed first, or changed the validators. The count shows which.
+	}
+	_, unsent := s.conclude(ctx, result.Sent)
+	return cmp.Or(unsent, err)
+}
+
+// confirmEnd says what the end means. On a terminal, it then returns an error unless the user agrees.
+func (c *cli) confirmEnd(ctx context.Context, name string) error {
+	fmt.Fprintf(c.err, "%s\n\n", aboutEnd)
+	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+		return nil
+	}
+	yes, err := c.confirm(ctx, fmt.Sprintf("Vote to end %s?", printable(name)))
+	if err == nil && !yes {
+		return errors.New("nothing was sent")
+	}
+	return err
+}
+
+// showEndVote says how far the vote is, or names the last block if it has passed.
+func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
+	v, err := ballot.AwaitCount(ctx, s.node, s.key.Address(), b)
+	if err != nil {
+		return err
+	}
+	status, err := s.node.Status(ctx)
+	if err != nil {
+		return err
+	}
+	tally := job.Count(b, v, nil)
+	switch {
+	case status.Ended != nil:
+		return s.showEnd(status)
+	case tally.Decided:
+		return errors.New("the vote has passed, but the node does not report the end: upgrade it (lp2pnode help upgrading)")
+	case !ballot.HasCast(v, s.key.Address(), b):
+		return errors.New("the validators have changed meanwhile, which discards all open votes: repeat the command")
+	}
+	const text = "You have voted to end %s: %s.\n" +
+		"The ledger works as before until enough validators have voted. To take your vote back, run lp2pnode validator withdraw.\n"
+	return s.keys.showf(endVote{Power: tally.Power, Needed: tally.Needed}, text, status.ChainID, tally)
+}
+
+func (s *sender) showEnd(status *client.Status) error {
+	last := status.Ended
+	const text = "The ledger %s has ended. Its last block is block %d of %s, whose hash is\n\n    %s\n\n" +
+		"Record that hash in the next ledger or publish it, so that nobody can pass off another history as this one.\n"
+	return s.keys.showf(endVote{Ended: last}, text, status.ChainID, last.Height, timestampText(last.Timestamp), last.Hash)
+}
+
+// endedText describes the last block for lp2pnode status.
+func endedText(last *client.LastBlock) string {
+	when := time.UnixMilli(int64(last.Timestamp)).Local().Format(time.DateOnly)
+	return fmt.Sprintf("on %s with block %d, so this node is an archive and takes no records", when, last.Height)
+}
