@@ -285,6 +285,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { n.watchFinality(ctx); return nil })
+		g.Go(func() error { n.watchEnd(ctx); return nil })
 		g.Go(func() error { n.repeatRollCalls(ctx); return nil })
 	}
 	if n.clockPaths != nil {

@@ -24,6 +24,7 @@ type Status struct {
 	Difficulty    uint64        `json:"difficulty" doc:"difficulty of the tip: expected number of hashes to find it"`
 	Work          chain.Work    `json:"work" doc:"sum of all difficulties, a decimal"`
 	Final         *chain.Cursor `json:"final,omitempty" doc:"the last final block, which no node reverts; absent on a chain without validators"`
+	Ended         *LastBlock    `json:"ended,omitempty" doc:"the last block, if the validators have ended the ledger; the node then takes no records, and needs no peers"`
 	PeerID        string        `json:"peer_id"`
 	Duplicate     string        `json:"duplicate,omitempty" doc:"set if another node runs with this node's key; says what to do"`
 	Addresses     []string      `json:"addresses" doc:"multiaddrs that others can dial, with the peer id"`
@@ -70,6 +71,13 @@ type Status struct {
 	TipTime uint64 `json:"-"`
 	// Deprecated: Use TimeWarning.
 	TimeOff string `json:"-"`
+}
+
+// LastBlock is the block with which the validators have ended a ledger.
+type LastBlock struct {
+	Height    uint64     `json:"height"`
+	Hash      chain.Hash `json:"hash"`
+	Timestamp uint64     `json:"timestamp" doc:"Unix ms"`
 }
 
 // StoreUsage is the size and growth of a node's store.
