@@ -83,11 +83,15 @@ func limitsTable(t *testing.T) string {
 	row("the mentions of one hash by the key of a log or an archive, which a verifier reads", "the node counts as silent", "10,000")
 
 	heading("Concurrent requests to the node")
-	row("reads", "503", "%d, as many again for receipts, and as many for receipts with `expect=true`", maxRequests)
+	row("reads", "503", "%d, as many again for receipts, and as many for receipts with [`expect=true`](develop.md#get-and-check-a-receipt)", maxRequests)
 	row("requests with a body", "429 for transactions, and otherwise 503", "%d of up to %d KiB, and %d larger ones", maxWrites, maxSmallBody>>10, maxWrites)
 	row("the share of one remote address in each of these", "as above", "%d %%", 100/addrShare)
 	row("event streams", "the oldest stream of the address with the most ends", "%d", maxStreams)
-	row("memory for bodies and responses", "429", "a part of the heap size in the node's [profile](configuration.md#profiles)")
+	least := defaults.APIMemory(0, 0)
+	row("memory for large request bodies", "429", "3/16 of the heap size in the node's [profile](configuration.md#profiles), and at least %d MiB",
+		least.Bodies>>20)
+	row("memory to decode bodies, read blocks and send responses", "429", "half of that heap size, and at least %d MiB", least.Work>>20)
+	row("the share of one remote address in each kind of memory", "429", "three quarters")
 	row("connections", "the oldest connection of the address with the most is closed",
 		"%d for each MiB of memory, 3/8 of the [open files](performance.md#open-files), or 4,096, whichever is least",
 		defaults.APIMemory(0, 1<<30).Connections>>10)
