@@ -35,17 +35,21 @@ const maxMismatches = 256
 // mismatches keeps the chains of the peers that follow another one, and explains why the node
 // does not dial a peer. It is safe for concurrent use.
 type mismatches struct {
-	host        host.Host
-	rules       *chain.Rules
-	joinCommand func(address string, genesis chain.Hash) string
-	isBanned    func(peer.ID) bool
+	host         host.Host
+	rules        *chain.Rules
+	joinCommand  func(address string, genesis chain.Hash) string
+	isBanned     func(peer.ID) bool
+	restartJoins func(peer.ID) bool
 
 	mu    sync.Mutex
 	peers map[peer.ID]openchain.Mismatch // guarded by mu
 }
 
-func newMismatches(h host.Host, cfg *settings, isBanned func(peer.ID) bool) *mismatches {
-	m := &mismatches{host: h, rules: cfg.rules, joinCommand: cfg.JoinCommand, isBanned: isBanned, peers: map[peer.ID]openchain.Mismatch{}}
+func newMismatches(h host.Host, cfg *settings, isBanned, restartJoins func(peer.ID) bool) *mismatches {
+	m := &mismatches{
+		host: h, rules: cfg.rules, joinCommand: cfg.JoinCommand, isBanned: isBanned, restartJoins: restartJoins,
+		peers: map[peer.ID]openchain.Mismatch{},
+	}
 	if m.joinCommand == nil {
 		m.joinCommand = openchain.JoinCommand
 	}
@@ -78,5 +82,6 @@ func (m *mismatches) explain(id peer.ID, address string) (problem, fix string) {
 		m.peers[id] = mismatch
 	}
 	mismatch.Command = m.joinCommand(address, mismatch.Theirs)
+	mismatch.IsProvisional = m.restartJoins(id)
 	return "it " + mismatch.Problem(), mismatch.Fix()
 }

@@ -17,6 +17,7 @@ import (
 
 // chooseChain takes the chain from the data directory, which has its own genesis file since the
 // first start. Another --genesis is an error, unless it is the database's, and the directory's file was edited.
+// A marked trial is no obstacle either, because the start replaces it.
 func (o *options) chooseChain() error {
 	dir := o.node.DataDir
 	own, err := node.ReadGenesis(vfs.Default, dir)
@@ -24,6 +25,10 @@ func (o *options) chooseChain() error {
 		return nil
 	}
 	hash, want := genesisHash(own), genesisHash(o.node.Params)
+	isNamed := o.genesisFile != "" || o.location.params != nil
+	if isNamed && hasMarkedTrial(dir) {
+		return nil
+	}
 	differs := o.genesisFile != "" && hash != want
 	if differs && inspectDatabase(dir, o.node.Params) == nil {
 		o.hasEditedGenesis = true
@@ -74,6 +79,9 @@ func (o *options) openError(err error) error {
 	_, own := chainIn(o.node.DataDir)
 	if errors.Is(err, store.ErrOtherChain) && own == genesisHash(o.node.Params) {
 		return editedGenesisError{o.node.DataDir}
+	}
+	if errors.Is(err, store.ErrOtherChain) && hasMarkedTrial(o.node.DataDir) {
+		return usagef("%s still has the built-in chain lan, which a time-out has chosen: start the node once with this genesis file, which replaces that chain", o.node.DataDir)
 	}
 	return directoryError(err)
 }

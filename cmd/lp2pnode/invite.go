@@ -192,15 +192,36 @@ type destination struct {
 	genesis chain.Hash
 	entries []string // addresses of its nodes
 	source  string   // begins a clause whose object is the chain
+	refusal error    // why a data directory that does not have the chain yet must not get it, or nil
 
 	prepare func(*options) (chain.Params, error) // writes the chain to a data directory that has none
 	rejoin  func()                               // is called in place of prepare if the directory has the chain; may be nil
 	check   func(chain.Params) error             // may refuse the chain before the command reports success
 }
 
+// locateDestination chooses the data directory for joinChain. Unless one has the chain already, a marked trial
+// gives way in the directory that the user has named, or else in the default one.
+func (c *cli) locateDestination(ctx context.Context, to destination) error {
+	preferred := c.env.dataDir()
+	if c.options.given("data-dir") {
+		preferred = c.options.node.DataDir
+	}
+	isTarget := func(dir string) bool { return chainOf(dir) == to.genesis }
+	if err := c.locateChain(ctx, directorySuffix(to.genesis), isTarget); err != nil || isTarget(c.options.node.DataDir) {
+		return err
+	}
+	if to.refusal != nil {
+		return to.refusal
+	}
+	if isCleared, err := c.clearMarkedTrial(preferred, to.genesis); !isCleared {
+		return err
+	}
+	return c.locateChain(ctx, directorySuffix(to.genesis), isTarget)
+}
+
 // joinChain finds or prepares the data directory of a chain, and changes the settings so that a node runs there.
 func (c *cli) joinChain(ctx context.Context, to destination) error {
-	err := c.locateChain(ctx, directorySuffix(to.genesis), func(dir string) bool { return describeChain(dir).genesis == to.genesis })
+	err := c.locateDestination(ctx, to)
 	if err != nil {
 		return err
 	}

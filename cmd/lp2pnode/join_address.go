@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -29,40 +30,112 @@ const (
 	joinPatience  = 10 * time.Second
 )
 
-// adoptsChain reports whether the node has no chain yet, and takes the one of its bootstrap peers.
+// adoptsChain reports whether the node takes the chain of its bootstrap peers, because it has none yet or only
+// a marked trial.
 func (o *options) adoptsChain() bool {
 	if len(o.node.Bootstrap) == 0 || o.genesisFile != "" || o.location.params != nil {
 		return false
 	}
-	return o.ephemeral || !hasChain(o.node.DataDir)
+	return o.ephemeral || !hasChain(o.node.DataDir) || hasMarkedTrial(o.node.DataDir)
 }
 
-// adoptChain asks the bootstrap peers for their chain, and returns the settings for it. If none hands
-// out a chain, they are those for the built-in one. It writes nothing.
-func (c *cli) adoptChain(ctx context.Context, o *options, log *slog.Logger) (*options, error) {
-	if err := o.checkPorts(); err != nil { // before the user has waited
+// settleChain decides which chain a node starts on, prepares the data directory, and returns the settings for it.
+// It checks the ports first, so that it neither waits nor writes if one of them is taken.
+func (c *cli) settleChain(ctx context.Context, o *options, log *slog.Logger) (*options, error) {
+	if err := o.checkPorts(); err != nil {
 		return nil, err
+	}
+	switch {
+	case o.adoptsChain():
+		return c.adoptChain(ctx, o, log)
+	case o.genesisFile == "" && hasMarkedTrial(o.node.DataDir): // nothing names a chain, so the choice stays open
+		return o, nil
+	}
+	return o, o.takeChosenChain(log)
+}
+
+// adoptChain is settleChain for a node that asks its bootstrap peers. If none hands out a chain, the node starts on
+// a marked trial.
+func (c *cli) adoptChain(ctx context.Context, o *options, log *slog.Logger) (*options, error) {
+	if dir := o.node.DataDir; hasMarkedTrial(dir) {
+		switch err := replacementOf(dir, chain.Hash{}).Check(); {
+		case errors.Is(err, trial.ErrKept):
+			log.Info("this node stays on the built-in chain lan", "reason", err)
+			return c.optionsFor(node.LANParams())
+		case err != nil:
+			return nil, directoryError(err)
+		}
 	}
 	found, err := o.fetchChain(ctx, o.node.Bootstrap, startPatience)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case errors.Is(err, openchain.ErrBeyondBounds):
+		return nil, askForGenesis(err)
 	case err != nil:
-		found.Params = node.LANParams()
-		log.Info("no bootstrap peer has handed out its chain, so this node starts on the built-in chain lan", "reason", err)
-	default:
-		log.Info("joining the chain of a bootstrap peer", "chain", found.Params.ChainID, "genesis", genesisHash(found.Params), "entry", found.Entry.Text)
+		log.Info("no bootstrap peer has handed out its chain, so this node starts on the built-in chain lan", "reason", err,
+			"hint", "a restart asks again, and replaces this chain unless it has a transaction by then")
+		if o, err = c.optionsFor(node.LANParams()); err != nil {
+			return nil, err
+		}
+		return o, o.markTrial()
 	}
-	c.settings.location.params = &found.Params
+	if err := cmp.Or(o.refuseSecondNode(found), refuseBeyondBounds(found)); err != nil {
+		return nil, err
+	}
+	log.Info("joining the chain of a bootstrap peer", "chain", found.Params.ChainID, "genesis", genesisHash(found.Params), "entry", found.Entry.Text)
+	if o, err = c.optionsFor(found.Params); err != nil {
+		return nil, err
+	}
+	return o, o.takeChosenChain(log)
+}
+
+// optionsFor returns the settings for a chain that no genesis file of the user names.
+func (c *cli) optionsFor(params chain.Params) (*options, error) {
+	c.settings.location.params = &params
 	return c.settings.options()
 }
 
+// refuseSecondNode names the stopped node of this machine that has the peer's chain already, unless the user has said
+// where the new node goes. A directory in use does not count, because a node beside a running one is no accident.
+func (o *options) refuseSecondNode(found openchain.Found) error {
+	genesis := genesisHash(found.Params)
+	if o.ephemeral || o.given("data-dir") || chainOf(o.node.DataDir) == genesis {
+		return nil
+	}
+	for _, one := range o.env.localChains() {
+		if one.genesis == genesis && checkUnlocked(one.dir) == nil {
+			return usagef("%s has chain %s, which this machine already has in %s: add --data-dir %s to start that node, or --data-dir %s for a second one",
+				found.Entry.Text, found.Params.ChainID, one.dir, shellQuote(one.dir), shellQuote(o.node.DataDir))
+		}
+	}
+	return nil
+}
+
+// refuseBeyondBounds returns an error if only the user can choose the chain that a peer has handed out.
+func refuseBeyondBounds(found openchain.Found) error {
+	if err := openchain.CheckBounds(found.Params); err != nil {
+		return askForGenesis(fmt.Errorf("%s: %w", found.Entry.Text, err))
+	}
+	return nil
+}
+
+func askForGenesis(beyondBounds error) error {
+	return fmt.Errorf("cannot join %w; if you want that chain, get its genesis file from its operator, and pass it with --genesis", beyondBounds)
+}
+
+// fetchChain asks the nodes at some addresses for their chain. Its genesis file may be as large as any that the user has.
 func (o *options) fetchChain(ctx context.Context, addresses []string, patience time.Duration) (openchain.Found, error) {
 	entries, err := bootstrap.ParseEntries(addresses)
 	if err != nil {
 		return openchain.Found{}, err
 	}
-	return openchain.Fetch(ctx, entries, o.node.Agent, patience)
+	known := []chain.Params{o.node.Params}
+	for _, one := range o.env.localChains() {
+		params, _ := chainIn(one.dir)
+		known = append(known, params)
+	}
+	return openchain.Fetch(ctx, entries, o.node.Agent, patience, known...)
 }
 
 // invitationLike matches an invitation, also a damaged one, and a peer id. Neither must be sent to DNS as a host name.
@@ -88,6 +161,8 @@ func (p *participant) joinAddress(ctx context.Context, cmd *cobra.Command, addre
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case errors.Is(err, openchain.ErrBeyondBounds):
+		return askForGenesis(err)
 	case errors.Is(err, openchain.ErrDeclined):
 		return fmt.Errorf("cannot join %w; %s", err, openchain.InvitationAdvice)
 	case err != nil:
@@ -97,13 +172,20 @@ func (p *participant) joinAddress(ctx context.Context, cmd *cobra.Command, addre
 	if o := p.options; o.values["genesis"].text != "" && genesisHash(o.node.Params) != genesis {
 		return usagef("%s has chain %s, genesis %s, but %s is another one: leave out the genesis file", found.Entry.Text, found.Params.ChainID, genesis.Short(), o.genesisFile)
 	}
+	var refusal error
+	if p.options.values["genesis"].text == "" {
+		refusal = refuseBeyondBounds(found)
+	}
 	if p.options.ephemeral {
+		if refusal != nil {
+			return refusal
+		}
 		p.settings.location.params = &found.Params
 		p.settings.flags["bootstrap"].given = new(strings.Join(append([]string{address}, p.options.node.Bootstrap...), ","))
 		return runNode(ctx, p.cli)
 	}
 	err = p.joinChain(ctx, destination{
-		genesis: genesis, entries: []string{address}, source: found.Entry.Text + " has",
+		genesis: genesis, entries: []string{address}, source: found.Entry.Text + " has", refusal: refusal,
 		prepare: func(o *options) (chain.Params, error) { return found.Params, o.saveChain(found) },
 		check:   func(chain.Params) error { return nil },
 	})

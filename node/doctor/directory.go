@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -108,6 +109,8 @@ func (c *checker) checkStore(ctx context.Context) []Result {
 			"%s was edited or replaced, and is not that of the chain beside it", c.fs.PathJoin(dir, node.GenesisFile))}
 	case errors.Is(err, store.ErrOtherChain) && c.lacksGenesis():
 		return []Result{problem("copy it from another machine of this chain, or pass that chain's file with --genesis", "%s is missing: %s", c.fs.PathJoin(dir, node.GenesisFile), err)}
+	case errors.Is(err, store.ErrOtherChain) && trial.IsMarked(c.fs, dir):
+		return []Result{problem("start the node with this genesis file, which replaces that chain", "%s still has the built-in chain lan, which a time-out has chosen", dir)}
 	case errors.Is(err, store.ErrOtherChain):
 		return []Result{problem("choose another directory with --data-dir, or pass that chain's file with --genesis", "%s", err)}
 	case errors.Is(err, store.ErrOtherFormat):

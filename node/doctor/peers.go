@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -87,22 +88,41 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 	c.offsets = append(c.offsets, status.Offset)
 	if status.Genesis != c.rules.Genesis().Hash {
 		offered, _ := openchain.IsOffered(h, info.ID)
+		if offered && c.cfg.AdoptsChain {
+			if err := checkBounds(ctx, h, info.ID); errors.Is(err, openchain.ErrBeyondBounds) {
+				return problem("if you want that chain, get its genesis file from its operator, and pass it with --genesis", "%s: %s", name, err)
+			}
+		}
 		return c.checkOtherChain(name, status.Genesis, offered)
 	}
 	return ok("%s: the same chain at height %d", name, status.Height)
 }
 
+// checkBounds returns an error if a start would not take the chain that a peer hands out.
+func checkBounds(ctx context.Context, h host.Host, id peer.ID) error {
+	answer, err := openchain.Ask(ctx, h, id)
+	if err != nil {
+		return err
+	}
+	return openchain.CheckBounds(answer.Genesis)
+}
+
 // checkOtherChain says how to get onto the chain of the node at an address. offered says that this node
 // hands out its genesis file.
 func (c *checker) checkOtherChain(address string, genesis chain.Hash, offered bool) Result {
+	isProvisional := c.cfg.Node.DataDir != "" && trial.IsMarked(c.fs, c.cfg.Node.DataDir)
 	if offered && c.cfg.AdoptsChain && !c.running {
-		return ok("%s hands out its chain, genesis %s, which the first start joins", address, genesis)
+		start := "first"
+		if isProvisional {
+			start = "next"
+		}
+		return ok("%s hands out its chain, genesis %s, which the %s start joins", address, genesis, start)
 	}
 	joinCommand := c.cfg.Node.JoinCommand
 	if joinCommand == nil {
 		joinCommand = openchain.JoinCommand
 	}
-	m := openchain.Mismatch{Ours: c.rules, Theirs: genesis, Offered: offered, Command: joinCommand(address, genesis)}
+	m := openchain.Mismatch{Ours: c.rules, Theirs: genesis, Offered: offered, Command: joinCommand(address, genesis), IsProvisional: isProvisional}
 	return problem(m.Fix(), "%s %s", address, m.Problem())
 }
 

@@ -35,8 +35,9 @@ type Found struct {
 
 // Fetch returns the chain of the first entry that hands one out within a time. It asks all entries at
 // once, and repeats a failed connection, because the node there may be starting too. If no entry has an
-// open chain, the error is that of the first one.
-func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within time.Duration) (Found, error) {
+// open chain, the error is that of the first one. Fetch bounds only the size of the answer, as Ask does with
+// known, so the caller has to call CheckBounds before a node takes a chain that its user has not chosen.
+func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within time.Duration, known ...chain.Params) (Found, error) {
 	if len(entries) == 0 {
 		return Found{}, errors.New("an empty list of addresses")
 	}
@@ -56,7 +57,7 @@ func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within 
 		results[i] = make(chan error, 1)
 		asking.Go(func() {
 			var err error
-			found[i], err = keepAsking(ctx, h, entry, within/2)
+			found[i], err = keepAsking(ctx, h, entry, within/2, known)
 			results[i] <- err
 		})
 	}
@@ -66,8 +67,12 @@ func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within 
 		if err == nil {
 			return found[i], nil
 		}
+		err = fmt.Errorf("%s: %w", entries[i].Text, err)
+		if errors.Is(err, ErrBeyondBounds) { // this entry has a chain, so a later one must not decide
+			return Found{}, err
+		}
 		if first == nil {
-			first = fmt.Errorf("%s: %w", entries[i].Text, err)
+			first = err
 		}
 	}
 	return Found{}, first
@@ -91,11 +96,11 @@ func newHost(agent string) (host.Host, error) {
 }
 
 // keepAsking returns the first error that it has met, since the last one may only be the end of ctx.
-func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration) (Found, error) {
+func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration, known []chain.Params) (Found, error) {
 	var first error
 	for {
-		found, err := askEntry(ctx, h, entry, lookupTime)
-		if err == nil || errors.Is(err, ErrDeclined) {
+		found, err := askEntry(ctx, h, entry, lookupTime, known)
+		if err == nil || errors.Is(err, ErrDeclined) || errors.Is(err, ErrBeyondBounds) {
 			return found, err
 		}
 		if first == nil {
@@ -111,7 +116,7 @@ func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupT
 
 // askEntry asks the peers of an entry. The lookup has less time than ctx, because it waits for every
 // address of a name, and one of them may be silent.
-func askEntry(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration) (Found, error) {
+func askEntry(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration, known []chain.Params) (Found, error) {
 	lookup, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	peers, err := withoutCircuit(entry).FindPeers(lookup, h, nil)
@@ -121,7 +126,7 @@ func askEntry(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTim
 			continue
 		}
 		var a Answer
-		if a, err = Ask(ctx, h, info.ID); err == nil {
+		if a, err = Ask(ctx, h, info.ID, known...); err == nil {
 			return Found{Params: a.Genesis, Entry: entry, Peer: info}, nil
 		}
 	}

@@ -24,8 +24,9 @@ const (
 	// Protocol is served only by the nodes that hand out their genesis file.
 	Protocol = "/lp2p/genesis/1"
 
-	writeTimeout   = 10 * time.Second
-	maxAnswerBytes = chain.MaxParamsBytes + 256
+	writeTimeout = 10 * time.Second
+	// answerOverhead is how much longer than its genesis file an answer may be.
+	answerOverhead = 256
 )
 
 // Answer is what a node hands out.
@@ -68,8 +69,9 @@ func IsOffered(h host.Host, id peer.ID) (offered, known bool) {
 // ErrDeclined means that a node answers, but does not hand out its genesis file.
 var ErrDeclined = errors.New("the node there does not hand out its genesis file")
 
-// Ask asks a connected peer for its chain.
-func Ask(ctx context.Context, h host.Host, id peer.ID) (Answer, error) {
+// Ask asks a connected peer for its chain. The error matches ErrBeyondBounds if the genesis file is larger than
+// CheckBounds allows, and larger than that of each chain that the user has already.
+func Ask(ctx context.Context, h host.Host, id peer.ID, known ...chain.Params) (Answer, error) {
 	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), id, Protocol)
 	if err != nil {
 		if offered, known := IsOffered(h, id); known && !offered {
@@ -79,9 +81,16 @@ func Ask(ctx context.Context, h host.Host, id peer.ID) (Answer, error) {
 	}
 	defer st.Close()
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	raw, err := io.ReadAll(io.LimitReader(st, maxAnswerBytes))
+	most := maxUnaskedBytes
+	for _, p := range known {
+		most = max(most, len(p.Canonical()))
+	}
+	raw, err := io.ReadAll(io.LimitReader(st, int64(most+answerOverhead+1)))
 	if err != nil {
 		return Answer{}, fmt.Errorf("read the genesis file: %w", err)
+	}
+	if len(raw) > most+answerOverhead {
+		return Answer{}, fmt.Errorf("%w (the size of its genesis file is above %d)", ErrBeyondBounds, maxUnaskedBytes)
 	}
 	return parseAnswer(raw)
 }
@@ -89,7 +98,7 @@ func Ask(ctx context.Context, h host.Host, id peer.ID) (Answer, error) {
 func parseAnswer(raw []byte) (Answer, error) {
 	line, isWhole := bytes.CutSuffix(raw, []byte("\n"))
 	if !isWhole {
-		return Answer{}, errors.New("the genesis file is incomplete or too large")
+		return Answer{}, errors.New("the genesis file is incomplete")
 	}
 	var a Answer
 	err := canonical.Unmarshal(line, &a)
@@ -114,6 +123,8 @@ type Mismatch struct {
 	Theirs  chain.Hash
 	Offered bool   // the peer hands out its genesis file
 	Command string // joins the peer's chain in that case
+
+	IsProvisional bool // our chain is a marked trial, and the peer is a bootstrap peer
 }
 
 // Problem names both chains. It continues a sentence whose subject is the peer.
@@ -123,7 +134,12 @@ func (m Mismatch) Problem() string {
 
 // Fix says how to get onto the peer's chain.
 func (m Mismatch) Fix() string {
-	if !m.Offered {
+	switch {
+	case m.IsProvisional && m.Offered:
+		return "restart this node, and it joins that chain in place of the built-in one"
+	case m.IsProvisional:
+		return "to join that chain instead, restart this node with that chain's genesis file, or " + InvitationAdvice
+	case !m.Offered:
 		return "to join that chain instead, " + InvitationAdvice
 	}
 	return "to join that chain instead, stop this node and run: " + m.Command
