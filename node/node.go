@@ -174,7 +174,7 @@ func (n *Node) assembleNetwork() (err error) {
 		Observe:    n.metrics.observeBlock,
 		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
-	otherChains := newMismatches(n.host, cfg, peers.IsBanned)
+	otherChains := newMismatches(n.host, cfg, peers.IsBanned, n.restartJoins)
 	config.OnOtherChain = otherChains.add
 	if n.finalizer != nil {
 		config.Finality, config.MaySync = n.finalizer, n.finalizer.MaySync
@@ -274,6 +274,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { n.verifier.run(ctx); return nil })
 	g.Go(func() error { n.usage.run(ctx, n); return nil })
 	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
+	g.Go(func() error { n.watchTrial(ctx); return nil })
 	g.Go(func() error {
 		if err := n.finishRefetch(ctx); err != nil {
 			return err

@@ -62,16 +62,11 @@ func runNode(ctx context.Context, c *cli) error {
 	if address != nil {
 		defer address.Close()
 	}
-	if o.adoptsChain() {
-		o, err = c.adoptChain(ctx, o, log.Logger)
-		if ctx.Err() != nil { // as for a node that has started
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	o, err = c.settleChain(ctx, o, log.Logger)
+	if ctx.Err() != nil { // as for a node that has started
+		return nil
 	}
-	if err := o.checkPorts(); err != nil {
+	if err != nil {
 		return err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
