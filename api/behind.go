@@ -20,10 +20,6 @@ import (
 // one, it asks Node.Behind and looks again. If it is still behind, the denial says so. Other answers
 // never wait for that, and the validators are asked at most once a second.
 
-// independentOfLag lists the operations that read the chain, but whose status 404 no later block can
-// change, because it is about the genesis file or about this node's own past.
-var independentOfLag = []string{"validators", "organisations", "reorg", "reorganisation"}
-
 // lag is the result of Node.Behind. It is zero if the node is up to date.
 type lag struct{ code, why string }
 
@@ -106,7 +102,7 @@ func (r *routes) problemOrNil(ctx context.Context, o *huma.Operation, err error)
 func (r *routes) confirmsDenials(o *huma.Operation, s *lookupState) bool {
 	stopped := r.node.Network() == nil // a data directory has nobody to ask
 	declined := s.response.Header(client.ConfirmHeader) == "no"
-	return !stopped && !declined && !slices.Contains(independentOfLag, o.OperationID)
+	return !stopped && !declined && !has(o, independentOfLag)
 }
 
 func (p *problem) denies() bool {

@@ -25,7 +25,7 @@ func adoptedRecoveries(n *node.Node) (hashes []chain.Hash) {
 
 // hasView reports whether the answers of an operation have a view. Those are the reads of the chain, and the status.
 func hasView(o *huma.Operation) bool {
-	return o.Method == http.MethodGet && (readsChain(o) || o.OperationID == "status")
+	return o.Method == http.MethodGet && (readsChain(o) || has(o, showsView))
 }
 
 // markView is the middleware that tells a client which chain an answer comes from. It runs before the

@@ -16,7 +16,8 @@ import (
 // chain.Source adds to its JSON.
 func addDeprecatedRoutes(r *routes, h *handlers) {
 	list := operation("GET /v1/reorganisations", "reorganisations", "Deprecated: use /v1/reorgs")
-	one := operation("GET /v1/reorganisations/{number}", "reorganisation", "Deprecated: use /v1/reorgs/{number}")
+	one := operation("GET /v1/reorganisations/{number}", "reorganisation", "Deprecated: use /v1/reorgs/{number}",
+		independentOfLag, readsPage)
 	list.Deprecated, one.Deprecated = true, true
 	add(r, list, h.reorgs)
 	add(r, one, h.reorg)

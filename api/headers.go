@@ -98,7 +98,7 @@ func declare(response *huma.Response, headers map[string]*huma.Param) {
 
 // readsChain reports whether the answer of an operation depends on how much of the chain the node has.
 func readsChain(o *huma.Operation) bool {
-	return !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath)
+	return !has(o, independentOfChain) && !strings.HasPrefix(o.Path, adminPath)
 }
 
 // forbidSharedCaches leaves a response to the cache of its own client, whatever its handler has allowed.

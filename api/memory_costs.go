@@ -55,7 +55,7 @@ func keepForRecords(ctx context.Context, records []store.Record) {
 
 // reserveForRoute reserves the routeCost of an operation.
 func reserveForRoute(ctx context.Context, o *huma.Operation, cost int64) error {
-	if o.OperationID == "transaction" {
+	if has(o, looksUpOne) {
 		return reserveForLookup(ctx, cost)
 	}
 	return reserve(ctx, cost)
@@ -66,14 +66,12 @@ func routeCost(n *node.Node, o *huma.Operation) int64 {
 	if o.Method != http.MethodGet || strings.HasPrefix(o.Path, adminPath) {
 		return 0 // the body is small, or the handler reserves memory according to its size
 	}
-	switch o.OperationID {
-	case "status", "peers", "discovery", "genesis", "account", "budget", "livez", "readyz", "openapi", "organisations", "writers":
-		return 0 // they read no blocks
-	case "receipt", "findRecords", "pool":
-		return 0 // the handler reserves memory once it has something to read
-	case "headers":
+	switch {
+	case has(o, readsNoBlocks), has(o, reservesItself):
+		return 0
+	case has(o, readsHeaders):
 		return headersCost
-	case "blocks", "forks", "reorg", "reorganisation", "history", "decisions":
+	case has(o, readsPage):
 		return pageCost(n)
 	}
 	return blockCost(n)

@@ -59,24 +59,37 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	r := &routes{humago.New(mux, humaConfig()), log, n, chainview.JoinRecoveries(adoptedRecoveries(n))}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
-	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
-	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), h.peers)
-	add(r, operation("GET /v1/discovery", "discovery", "Peers that the node fails to reach, and the state of mDNS on each interface"), h.discovery)
-	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain"), h.genesis)
-	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending"), h.blocks)
-	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch"), h.block)
-	add(r, operation("GET /v1/headers", "headers", "Headers of the best chain, ascending"), h.headers)
-	add(r, operation("GET /v1/forks", "forks", "All known blocks near the tip, including side branches"), h.forks)
+	add(r, operation("GET /v1/status", "status", "Status of the node",
+		independentOfChain, showsView, readsNoBlocks), h.status)
+	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones",
+		independentOfChain, readsNoBlocks), h.peers)
+	add(r, operation("GET /v1/discovery", "discovery", "Peers that the node fails to reach, and the state of mDNS on each interface",
+		independentOfChain, readsNoBlocks), h.discovery)
+	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain",
+		independentOfChain, readsNoBlocks), h.genesis)
+	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending",
+		neededForExport, readsPage), h.blocks)
+	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch",
+		neededForExport), h.block)
+	add(r, operation("GET /v1/headers", "headers", "Headers of the best chain, ascending",
+		neededForExport, readsHeaders), h.headers)
+	add(r, operation("GET /v1/forks", "forks", "All known blocks near the tip, including side branches",
+		readsPage), h.forks)
 	add(r, operation("GET /v1/reorgs", "reorgs", "Changes of the best chain that reverted blocks, the latest first"), h.reorgs)
-	add(r, operation("GET /v1/reorgs/{number}", "reorg", "One reorg, with the blocks of both branches and the reverted transactions"), h.reorg)
-	add(r, operation("GET /v1/pool", "pool", "Waiting transactions, in the order in which they would be mined"), h.pool)
-	add(r, operation("GET /v1/transactions/{id}", "transaction", "The state of a transaction"), h.transaction)
+	add(r, operation("GET /v1/reorgs/{number}", "reorg", "One reorg, with the blocks of both branches and the reverted transactions",
+		independentOfLag, readsPage), h.reorg)
+	add(r, operation("GET /v1/pool", "pool", "Waiting transactions, in the order in which they would be mined",
+		reservesItself), h.pool)
+	add(r, operation("GET /v1/transactions/{id}", "transaction", "The state of a transaction", looksUpOne), h.transaction)
 	add(r, described(operation("GET /v1/transactions/{id}/receipt", "receipt",
-		"A receipt, which proves to others that a transaction is in the chain"), receiptDescription), h.receipt)
-	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip"), h.account)
-	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
-	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and the system account at the tip"), h.validators)
-	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
+		"A receipt, which proves to others that a transaction is in the chain", reservesItself), receiptDescription), h.receipt)
+	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip", readsNoBlocks), h.account)
+	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first",
+		readsPage), h.history)
+	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and the system account at the tip",
+		independentOfLag), h.validators)
+	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending",
+		neededForExport, readsPage), h.decisions)
 	addLookupRoute(r, h)
 	addRecordRoutes(r, h)
 	addOrganisationRoutes(r, h)
@@ -101,13 +114,15 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	addAdminRoutes(r, adminHandlers{n, log})
 	addDeprecatedRoutes(r, h)
 
-	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it"), h.livez)
-	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check"), h.readyz)
+	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it",
+		independentOfChain, readsNoBlocks), h.livez)
+	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check",
+		independentOfChain, readsNoBlocks), h.readyz)
 	ready["503"] = &huma.Response{Description: "The node is not ready", Content: ready["200"].Content}
 
 	// The description takes milliseconds to marshal, and most nodes are never asked for it.
 	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
-	add(r, operation("GET /openapi.json", "openapi", "This description"), func(ctx context.Context, _ *struct{}) (*output[anyJSON], error) {
+	add(r, operation("GET /openapi.json", "openapi", "This description", independentOfChain, readsNoBlocks), func(ctx context.Context, _ *struct{}) (*output[anyJSON], error) {
 		raw, err := document()
 		return ok(anyJSON(withServer(ctx, raw))), err
 	})
@@ -116,26 +131,35 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 }
 
 func addRecordRoutes(r *routes, h *handlers) {
-	add(r, operation("GET /v1/records", "findRecords", "The list of records, or those of a file, a subject or a transaction, and whether they still hold; the node's word"), h.findRecords)
+	add(r, operation("GET /v1/records", "findRecords", "The list of records, or those of a file, a subject or a transaction, and whether they still hold; the node's word",
+		reservesItself), h.findRecords)
 	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record or mention a SHA-256, the earliest first"), h.records)
-	add(r, operation("GET /v1/budget", "budget", "The space in blocks for transactions without a fee"), h.budget)
+	add(r, operation("GET /v1/budget", "budget", "The space in blocks for transactions without a fee",
+		readsNoBlocks), h.budget)
 }
 
 func addAdminRoutes(r *routes, admin adminHandlers) {
 	addTokenRoutes(r, admin)
 	const bans = adminPath + "bans"
-	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end"), admin.bans)
-	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), admin.ban)
-	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), admin.unban)
-	add(r, operation("DELETE "+adminPath+"peers", "forgetPeers", "Forget remembered peers that are not connected, and list their ids"), admin.forgetPeers)
+	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end", independentOfChain), admin.bans)
+	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time",
+		independentOfChain), admin.ban)
+	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record", independentOfChain), admin.unban)
+	add(r, operation("DELETE "+adminPath+"peers", "forgetPeers", "Forget remembered peers that are not connected, and list their ids",
+		independentOfChain), admin.forgetPeers)
 	const invitations = adminPath + "invitations"
-	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), admin.invitations)
+	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first",
+		independentOfChain), admin.invitations)
 	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admin.invite)
-	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), admin.revoke)
+	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay",
+		independentOfChain), admin.revoke)
 	const members = adminPath + "members"
-	add(r, operation("GET "+members, "members", "The nodes that the network of this node admits"), admin.members)
-	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the network can"), admin.addMember)
-	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admin.removeMember)
+	add(r, operation("GET "+members, "members", "The nodes that the network of this node admits",
+		independentOfChain), admin.members)
+	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the network can",
+		independentOfChain), admin.addMember)
+	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it",
+		independentOfChain), admin.removeMember)
 	add(r, operation("POST "+adminPath+"nominations", "nominateOwner", "Name an owner of the network. Only a validator can"), admin.nominateOwner)
 	add(r, operation("POST "+adminPath+"removals", "scheduleRemoval", "Remove a member once this node owns the network and the validators have voted it out"), admin.scheduleRemoval)
 	add(r, operation("DELETE "+adminPath+"removals", "cancelRemoval", "Cancel the scheduled removal of a member"), admin.cancelRemoval)
@@ -203,9 +227,10 @@ func humaConfig() huma.Config {
 
 // operation describes a route such as "GET /v1/status". The operator's routes always need the token.
 // For all others, that depends on the node and on the client's machine.
-func operation(route, id, summary string) huma.Operation {
+func operation(route, id, summary string, properties ...property) huma.Operation {
 	method, path, _ := strings.Cut(route, " ")
 	o := huma.Operation{OperationID: id, Method: method, Path: path, Summary: summary, Responses: map[string]*huma.Response{}}
+	o.Metadata = map[string]any{propertiesKey: properties}
 	if isOperatorRoute(method, path) {
 		o.Security = []map[string][]string{{tokenScheme: {}}, {tokenHeaderScheme: {}}}
 	}
@@ -251,7 +276,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	}
 	cost := routeCost(r.node, &o)
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
-		if err := cannotAnswer(r.node, o.OperationID); err != nil {
+		if err := cannotAnswer(r.node, &o); err != nil {
 			return nil, err
 		}
 		return answer(ctx, r, &o, func() (*O, error) {

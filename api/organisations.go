@@ -17,8 +17,10 @@ import (
 )
 
 func addOrganisationRoutes(r *routes, h *handlers) {
-	add(r, operation("GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them"), h.organisations)
-	add(r, operation("GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first"), h.writers)
+	add(r, operation("GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them",
+		independentOfLag, readsNoBlocks), h.organisations)
+	add(r, operation("GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
+		readsNoBlocks), h.writers)
 	add(r, operation("GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
 }
 

@@ -15,10 +15,12 @@ const (
 )
 
 func addTokenRoutes(r *routes, admin adminHandlers) {
-	add(r, operation("GET "+tokensPath, "tokens", "Reading tokens, the oldest first"), admin.tokens)
-	add(r, operation("POST "+tokensPath, "addToken", "Make a reading token"), admin.addToken)
-	add(r, operation("DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams"), admin.revokeToken)
-	add(r, operation("POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one"), admin.signIn)
+	add(r, operation("GET "+tokensPath, "tokens", "Reading tokens, the oldest first", independentOfChain), admin.tokens)
+	add(r, operation("POST "+tokensPath, "addToken", "Make a reading token", independentOfChain), admin.addToken)
+	add(r, operation("DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams",
+		independentOfChain), admin.revokeToken)
+	add(r, operation("POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one",
+		independentOfChain), admin.signIn)
 }
 
 func tokenInfo(e token.Entry) client.TokenInfo {
