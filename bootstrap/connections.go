@@ -16,6 +16,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 // libp2p assumes that all connections with one peer id lead to one living process, and GossipSub uses
@@ -138,23 +139,15 @@ func describeCopy(answer instanceLine, from ma.Multiaddr) instanceLine {
 func askInstance(ctx context.Context, conn network.Conn, request instanceLine) (answer instanceLine, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	st, err := conn.NewStream(ctx)
+	st, err := peerstream.OpenOver(ctx, conn, instanceProtocol)
 	if err != nil {
 		return answer, err
 	}
-	defer st.Close()
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if err := st.SetProtocol(instanceProtocol); err != nil {
+	raw, err := peerstream.Fetch(ctx, st, request.encode(), maxRequestBytes)
+	if err != nil {
 		return answer, err
 	}
-	if err := multistream.SelectProtoOrFail(instanceProtocol, st); err != nil {
-		return answer, err
-	}
-	if err := writeRequest(st, request.encode()); err != nil {
-		return answer, err
-	}
-	if err := readLine(st, &answer); err != nil {
+	if err := decodeLine(raw, &answer); err != nil {
 		return instanceLine{}, err
 	}
 	return answer, nil

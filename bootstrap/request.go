@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 // maxRequestBytes limits the lines that readLine reads.
@@ -22,38 +22,16 @@ const maxRequestBytes = 4096
 func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, request []byte, limit int64) ([]byte, network.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	st, err := h.NewStream(network.WithNoDial(ctx, string(proto)), id, proto)
+	st, err := peerstream.Open(ctx, h, id, proto)
 	if err != nil {
-		return nil, nil, fmt.Errorf("open %s: %w", proto, err)
+		return nil, nil, err
 	}
-	defer st.Close()
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if request != nil {
-		if err := writeRequest(st, request); err != nil {
-			return nil, nil, err
-		}
-	}
-	raw, err := io.ReadAll(io.LimitReader(st, limit))
+	raw, err := peerstream.Fetch(ctx, st, request, limit)
 	return raw, st.Conn(), err
 }
 
-func writeRequest(st network.Stream, line []byte) error {
-	if _, err := st.Write(line); err != nil {
-		return err
-	}
-	return st.CloseWrite()
-}
-
 // reply writes a line and ends the stream.
-func reply(st network.Stream, line []byte) {
-	_ = st.SetWriteDeadline(time.Now().Add(requestTimeout)) // if this fails, so does Write
-	if _, err := st.Write(line); err != nil {
-		_ = st.Reset()
-		return
-	}
-	_ = st.Close()
-}
+func reply(st network.Stream, line []byte) { peerstream.Reply(st, line, requestTimeout) }
 
 // readLine reads the rest of a stream, which is one short line of canonical JSON.
 func readLine(st network.Stream, into any) error {

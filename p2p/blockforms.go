@@ -10,9 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 )
 
 // A message of the topic blocks is a whole or a compact block (protocol §8). This node's GossipSub
@@ -62,9 +63,9 @@ type translation struct {
 	otherID func() string
 }
 
-// translator is the host of GossipSub. Its streams give each peer a form that the peer accepts.
+// translator gives each peer a form that the peer accepts.
 type translator struct {
-	host.Host
+	host      host.Host
 	rawBlock  func(chain.Hash) ([]byte, error)
 	messages  *lru.Cache[string, translation] // by message id
 	originals *lru.Cache[string, string]      // message ids, by the announced id of the other form
@@ -73,7 +74,7 @@ type translator struct {
 func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *translator {
 	h.SetStreamHandler(bothFormsProtocol, func(st network.Stream) { _ = st.Close() })
 	return &translator{
-		Host: h, rawBlock: rawBlock,
+		host: h, rawBlock: rawBlock,
 		messages: must(lru.New[string, translation](keptMessages)), originals: must(lru.New[string, string](keptMessages)),
 	}
 }
@@ -109,17 +110,13 @@ func (t *translator) restoreIDs(control *pb.ControlMessage) {
 	}
 }
 
-// NewStream implements host.Host.
-func (t *translator) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
-	st, err := t.Host.NewStream(ctx, id, protocols...) // waits for the peer's list of protocols
-	if err != nil {
-		return nil, err
-	}
+// RuleFor implements frames.Rewriter.
+func (t *translator) RuleFor(ctx context.Context, id peer.ID) frames.Rule {
 	forms := t.acceptedBy(ctx, id)
 	if forms == bothForms {
-		return st, nil
+		return nil
 	}
-	return &translatedStream{Stream: st, translator: t, form: forms}, nil
+	return &oneForm{translator: t, to: id, form: forms}
 }
 
 // listedForms returns the forms that a peer accepts according to its list of protocols.
@@ -136,39 +133,38 @@ func listedForms(h host.Host, id peer.ID) blockForm {
 // acceptedBy returns the forms that a peer accepts. The list of a peer that has just started may
 // be incomplete, so it asks before it relies on a missing protocol.
 func (t *translator) acceptedBy(ctx context.Context, id peer.ID) blockForm {
-	if listedForms(t.Host, id) == wholeForm {
-		if st, err := t.Host.NewStream(network.WithNoDial(ctx, transactionsProtocol), id, transactionsProtocol); err == nil {
+	if listedForms(t.host, id) == wholeForm {
+		if st, err := peerstream.Open(ctx, t.host, id, transactionsProtocol); err == nil {
 			_ = st.Reset()
 			return compactForm
 		}
 	}
-	return listedForms(t.Host, id)
+	return listedForms(t.host, id)
 }
 
-// translatedStream is GossipSub's stream to a peer that accepts one form.
-type translatedStream struct {
-	network.Stream
+// oneForm is the rule for a peer that accepts one form.
+type oneForm struct {
 	translator *translator
+	to         peer.ID
 	form       blockForm
 }
 
-// Write translates one RPC with its length, which is what GossipSub writes at a time. Each block
-// gets an RPC of its own, because several whole ones may exceed the peer's limit.
-func (s *translatedStream) Write(frame []byte) (int, error) {
-	if s.form == wholeForm && listedForms(s.translator.Host, s.Conn().RemotePeer()) == compactForm {
+// MayChange implements frames.Rule.
+func (s *oneForm) MayChange(frame []byte) bool { return bytes.Contains(frame, []byte(topicBlocks)) }
+
+// Apply implements frames.Rule. Each translated block gets an RPC of its own, because several whole ones may
+// exceed the peer's limit.
+func (s *oneForm) Apply(rpc *pb.RPC, send func(*pb.RPC) error) (bool, error) {
+	if s.form == wholeForm && listedForms(s.translator.host, s.to) == compactForm {
 		s.form = compactForm // it has added the protocol since
-	}
-	rpc, err := decodeRPC(frame)
-	if err != nil {
-		return 0, err
 	}
 	messages := rpc.Publish
 	rpc.Publish = nil
 	for _, m := range messages {
 		if m.GetTopic() != topicBlocks || formOf(m.Data) == s.form {
 			rpc.Publish = append(rpc.Publish, m)
-		} else if err := s.writeOtherForm(m); err != nil {
-			return 0, err
+		} else if err := s.sendOtherForm(m, send); err != nil {
+			return false, err
 		}
 	}
 	for _, ihave := range rpc.GetControl().GetIhave() {
@@ -176,26 +172,26 @@ func (s *translatedStream) Write(frame []byte) (int, error) {
 			ihave.MessageIDs = s.translateIDs(ihave.MessageIDs)
 		}
 	}
-	return len(frame), writeRPC(s.Stream, rpc)
+	return true, nil
 }
 
-func (s *translatedStream) writeOtherForm(m *pb.Message) error {
+func (s *oneForm) sendOtherForm(m *pb.Message, send func(*pb.RPC) error) error {
 	t, ok := s.translator.messages.Peek(messageID(m))
-	if !ok || t.from == s.Conn().RemotePeer() {
+	if !ok || t.from == s.to {
 		return nil
 	}
 	if data := t.other(); data != nil {
-		return writeRPC(s.Stream, &pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
+		return send(&pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
 	}
 	return nil
 }
 
 // translateIDs returns the ids of the messages that the peer would get. GossipSub penalizes a node
 // that announces an id and then sends another message.
-func (s *translatedStream) translateIDs(ids []string) (translated []string) {
+func (s *oneForm) translateIDs(ids []string) (translated []string) {
 	for _, id := range ids {
 		switch t, ok := s.translator.messages.Peek(id); {
-		case !ok || t.from == s.Conn().RemotePeer():
+		case !ok || t.from == s.to:
 		case t.form == s.form:
 			translated = append(translated, id)
 		case t.otherID() != "":

@@ -16,10 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
-
-var _ blockDecoder = (*ledger.Transactions)(nil)
 
 // subscriber is a plain GossipSub peer of a node.
 type subscriber struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -80,14 +81,8 @@ func (g *gossip) readBlock(ctx context.Context, from peer.ID, message []byte, kn
 	return g.rebuildBlock(ctx, from, compact)
 }
 
-// blockDecoder is a Pool that decodes blocks, so that the signatures of its transactions need no
-// second check.
-type blockDecoder interface {
-	DecodeBlock(raw []byte) (*chain.Block, error)
-}
-
 func (g *gossip) decodeWhole(message []byte) (*chain.Block, error) {
-	if pool, ok := g.n.pool.(blockDecoder); ok {
+	if pool, ok := g.n.pool.(wiring.BlockDecoder); ok {
 		return pool.DecodeBlock(message)
 	}
 	return g.n.rules.DecodeBlock(message)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -190,7 +191,7 @@ func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, p
 	st, err := c.openStream(ctx, id, over, proto)
 	if err != nil {
 		c.n.noteUnsupported(id, proto, err)
-		return fmt.Errorf("open %s: %w", proto, err)
+		return err
 	}
 	return useStream(ctx, st, func(st deadlineStream) error {
 		return c.n.safely(func() error { return use(st) })
@@ -200,25 +201,12 @@ func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, p
 // openStream opens a stream to a connected peer, over a certain connection unless that is
 // nil.
 func (c client) openStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID) (network.Stream, error) {
-	ctx = network.WithNoDial(ctx, string(proto))
-	st, err := c.n.host.NewStream(ctx, id, proto)
+	st, err := peerstream.Open(ctx, c.n.host, id, proto)
 	if err != nil || over == nil || st.Conn() == over {
 		return st, err
 	}
 	_ = st.Reset()
-	if st, err = over.NewStream(ctx); err != nil {
-		return nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if err = st.SetProtocol(proto); err == nil {
-		err = multistream.SelectProtoOrFail(proto, st)
-	}
-	if err != nil {
-		_ = st.Reset()
-		return nil, errors.Join(ctx.Err(), err)
-	}
-	return st, nil
+	return peerstream.OpenOver(ctx, over, proto)
 }
 
 // supports reports whether a peer has said that it speaks a protocol.

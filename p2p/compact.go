@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -61,7 +62,7 @@ func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.Compact
 	if len(missing) == 0 {
 		return nil
 	}
-	request := blockTxsRequest{Block: b.Hash, Missing: newBitmap(b.TxCount, missing), Type: "parts"}
+	request := blockTxsRequest{Block: b.Hash, Missing: bitmap.New(b.TxCount, missing), Type: "parts"}
 	got := 0
 	err := n.client.ask(ctx, id, nil, request, len(missing), func(line []byte) error {
 		tx, err := n.rules.DecodeUnverified(line)
@@ -93,7 +94,7 @@ func (g *gossip) blockTxs(r blockTxsRequest) (found [][]byte, err error) {
 		return nil, err
 	}
 	for i, tx := range chain.RawTransactions(txs) {
-		if r.Missing.has(i) {
+		if r.Missing.Has(i) {
 			found = append(found, tx)
 		}
 	}

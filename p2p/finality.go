@@ -35,7 +35,7 @@ type finalityRequest []byte
 
 func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) error {
 	if g.voteFilter != nil {
-		return g.voteFilter.addVote(from, m.Message)
+		return g.voteFilter.AddVote(from, m.Message)
 	}
 	return g.n.cfg.Finality.AddVote(from, m.GetData())
 }
@@ -44,7 +44,7 @@ func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) err
 func (n *Network) PublishVote(ctx context.Context, v *chain.Vote) error {
 	raw := v.Canonical()
 	if f := n.gossip.voteFilter; f != nil {
-		f.addFresh(voteMessage(raw), false)
+		f.AddOwnVote(voteMessage(raw))
 	}
 	return n.gossip.publishOwn(ctx, n.gossip.votes, raw)
 }

@@ -13,11 +13,12 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -64,7 +65,7 @@ type gossip struct {
 	transactions   *pubsub.Topic
 	txOutbox       *outbox // for the topic transactions
 	translator     *translator
-	voteFilter     *voteFilter                    // or nil
+	voteFilter     *votefilter.Filter             // or nil
 	router         *pubsub.GossipSubRouter        // only for GossipSub's goroutine
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Map                       // has each known peer that is being asked for a missing parent, and "" for any other peer
@@ -115,10 +116,11 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	}
 	g.translator = newTranslator(n.host, g.rawBlock)
 	g.voteFilter = newVoteFilter(n)
-	var h host.Host = g.translator
+	rewriters := []frames.Rewriter{g.translator}
 	if g.voteFilter != nil {
-		h = filteredHost{h, g.voteFilter}
+		rewriters = []frames.Rewriter{g.voteFilter, g.translator}
 	}
+	h := frames.Rewrite(n.host, rewriters...)
 	g.topics = map[string]*topic{
 		topicBlocks: {
 			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),
@@ -146,7 +148,7 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	}
 	params.PruneBackoff, params.GraftFloodThreshold = pruneBackoff, graftFloodThreshold
 	score, thresholds := n.reputation.GossipScore(names...)
-	g.router = pubsub.DefaultGossipSubRouter(g.translator)
+	g.router = pubsub.DefaultGossipSubRouter(n.host)
 	ps, err := pubsub.NewGossipSubWithRouter(ctx, g.watchUnreadable(ctx, h), g.router,
 		g.router.WithDefaultTagTracer(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
@@ -224,7 +226,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	g.repeatSubscriptions(from, rpc)
 	if g.voteFilter != nil {
 		for _, iwant := range rpc.GetControl().GetIwant() {
-			g.voteFilter.markRequested(iwant.MessageIDs)
+			g.voteFilter.MarkRequested(iwant.MessageIDs)
 		}
 	}
 	if !n.isHandshaked(from) {
@@ -280,7 +282,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	if g.router.AcceptFrom(from) != pubsub.AcceptAll {
 		g.noteGraylisted(from, rpc)
 	} else if g.voteFilter != nil {
-		g.voteFilter.noteAuthor(from, rpc.Publish)
+		g.voteFilter.NoteAuthor(from, rpc.Publish)
 	}
 }
 

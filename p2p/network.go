@@ -224,7 +224,7 @@ func (n *Network) Run(ctx context.Context) error {
 		tasks.Go(func() { n.outdated.run(ctx) })
 	}
 	if f := n.gossip.voteFilter; f != nil {
-		tasks.Go(func() { f.run(ctx) })
+		tasks.Go(func() { f.Run(ctx) })
 	}
 	if n.cfg.Reach {
 		tasks.Go(func() { runReach(ctx, n) })

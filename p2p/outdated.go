@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -71,16 +72,13 @@ func (o *outdatedCheck) run(ctx context.Context) {
 	}
 }
 
-// trustAwaiter is a Finality that may still lack the block that its operator trusts.
-type trustAwaiter interface{ AwaitsTrusted() string }
-
 // suspects returns the peers whose chains sync has refused while a certified block is missing.
 func (o *outdatedCheck) suspects() []peer.ID {
 	n := o.n
 	if n.ledger.Certified().Height <= n.ledger.Final().Height {
 		return nil
 	}
-	if f, ok := n.cfg.Finality.(trustAwaiter); ok && f.AwaitsTrusted() != "" {
+	if f, ok := n.cfg.Finality.(wiring.TrustAwaiter); ok && f.AwaitsTrusted() != "" {
 		return nil // keys of former validators may have signed the certificate
 	}
 	return slices.DeleteFunc(n.Handshaked(), func(id peer.ID) bool { return !isRefusedChain(n.reputation.Record(id).PauseReason) })

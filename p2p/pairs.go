@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Under chain.PairRules, the two blocks of a pair arrive together, and GossipSub validates them side by side
@@ -19,11 +20,8 @@ const (
 	halfWait = 2 * time.Millisecond
 )
 
-// versioned is a Ledger that can follow later rules than chain.SlotRules.
-type versioned interface{ RulesVersion() uint64 }
-
 func (n *Network) hasPairs() bool {
-	l, ok := n.ledger.(versioned)
+	l, ok := n.ledger.(wiring.VersionedLedger)
 	return ok && l.RulesVersion() == chain.PairRules
 }
 

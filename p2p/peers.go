@@ -18,6 +18,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -68,10 +69,7 @@ type remote struct {
 	hasGossip     atomic.Bool // GossipSub has a stream to it, or streamClosed will ask for one
 	unsupported   sync.Map    // for each protocol that it has refused, the time.Time
 
-	votedSeq    atomic.Uint64                 // of the last vote that it has sent as the author
-	theirList   atomic.Pointer[deliveredList] // the validators that it hears directly
-	ourList     atomic.Pointer[deliveredList] // what it has confirmed of this node; nil while that is uncertain
-	sendingList atomic.Bool
+	votes votefilter.Peer
 
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -325,9 +326,9 @@ type PeerStatus struct {
 // QueryStatus exchanges statuses with a connected peer from a host without a Network. It
 // claims a chain that has only the first block.
 func QueryStatus(ctx context.Context, h host.Host, id peer.ID, rules *chain.Rules, agent string) (PeerStatus, error) {
-	st, err := h.NewStream(network.WithNoDial(ctx, statusProtocol), id, statusProtocol)
+	st, err := peerstream.Open(ctx, h, id, statusProtocol)
 	if err != nil {
-		return PeerStatus{}, fmt.Errorf("open %s: %w", statusProtocol, err)
+		return PeerStatus{}, err
 	}
 	sent, genesis := time.Now(), rules.GenesisState()
 	theirs, err := exchangeEmptyStatus(ctx, st, status{Agent: agent, Genesis: genesis.Tip.Hash, Work: genesis.Work})

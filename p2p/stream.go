@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -27,13 +28,11 @@ const (
 
 // useStream calls use and closes the stream. It resets the stream if ctx ends or use fails.
 func useStream(ctx context.Context, st network.Stream, use func(deadlineStream) error) error {
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if err := use(deadlineStream{st, idleTimeout}); err != nil {
-		_ = st.Reset()
+	err := peerstream.Use(ctx, st, func() error { return use(deadlineStream{st, idleTimeout}) })
+	if err != nil {
 		return errors.Join(ctx.Err(), err)
 	}
-	return st.Close()
+	return nil
 }
 
 // deadlineStream renews the deadline before each Read and Write, so that the stream fails

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -321,20 +322,14 @@ func (t *txRelay) add(from peer.ID, lines ...[]byte) error {
 	return err
 }
 
-// batchPool is a Pool that takes less time for many transactions at once.
-type batchPool interface {
-	MissingRawTransactions(ids []chain.Hash, raw map[chain.Hash][]byte) ([]chain.Hash, error)
-	AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error)
-}
-
-func (t *txRelay) batches() batchPool {
-	if pool, ok := t.n.pool.(batchPool); ok {
+func (t *txRelay) batches() wiring.BatchPool {
+	if pool, ok := t.n.pool.(wiring.BatchPool); ok {
 		return pool
 	}
 	return oneByOne{t.n}
 }
 
-// oneByOne is the batchPool of any other Pool.
+// oneByOne is the wiring.BatchPool of any other Pool.
 type oneByOne struct{ n *Network }
 
 func (o oneByOne) MissingRawTransactions(ids []chain.Hash, _ map[chain.Hash][]byte) ([]chain.Hash, error) {

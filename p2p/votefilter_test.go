@@ -15,6 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 )
 
 // anyVotes is a Finality that accepts every vote.
@@ -111,7 +113,7 @@ func (v *voters) decide() (copies []uint64) {
 		time.Sleep(10 * time.Millisecond)
 		v.requireEverywhere(v.newVote(i, 0))
 	}
-	time.Sleep((freshTicks + 1) * filterTick)
+	time.Sleep((votefilter.FreshTicks + 1) * votefilter.Tick)
 	for i, n := range v.nodes {
 		copies[i] = n.duplicateVotes() - copies[i]
 	}
@@ -144,14 +146,21 @@ func (v *voters) sendOnly(from, to int, vote *chain.Vote) {
 
 // relist ends the pauses after overdue votes, and waits for the new lists.
 func (v *voters) relist() {
-	time.Sleep(2 * reviewDelay)
-	for _, n := range v.nodes {
-		f := n.gossip.voteFilter
-		f.mu.Lock()
-		clear(f.overdue)
-		f.mu.Unlock()
+	v.t.Helper()
+	time.Sleep(2*votefilter.ReviewDelay + votefilter.OverduePause)
+	v.decide()
+	if copies := v.decide(); slices.Max(copies[:v.validators]) > 0 {
+		v.t.Fatalf("want the validators to list each other again, got the copies %v", copies)
 	}
-	time.Sleep(filterTick + 10*time.Millisecond)
+}
+
+func (v *voters) requireWholeMesh() {
+	v.t.Helper()
+	for i, n := range v.nodes {
+		if got := len(n.Mesh()); got != len(v.nodes)-1 {
+			v.t.Errorf("node %d: want all peers in the mesh, which a negative score would end, got %d", i, got)
+		}
+	}
 }
 
 // tell sends a line of /lp2p/direct/1 to all other nodes.
@@ -169,10 +178,10 @@ func TestListReducesOnlyWhatItsValidatorGets(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		v := startVoters(t, testRules(t, "one"), 3, 1, 0)
 		v.requireCopies("three validators and a follower", 0, 0, 0, 6)
-		everybody := directList{bitmap{0xff}, v.nodes[0].Network.ledger.Final().Validators.Hash()}
+		everybody := votefilter.List{Direct: bitmap.Set{0xff}, Validators: v.nodes[0].Network.ledger.Final().Validators.Hash()}
 		v.tell(3, line(everybody))
 		v.requireCopies("the follower lists everybody", 0, 0, 0, 6)
-		v.tell(1, line(directList{everybody.Direct, chain.Hash{1}}))
+		v.tell(1, line(votefilter.List{Direct: everybody.Direct, Validators: chain.Hash{1}}))
 		v.requireCopies("a list for other validators", 0, 4, 0, 6)
 		v.tell(1, line(everybody))
 		v.requireCopies("a valid list", 0, 0, 0, 6)
@@ -200,12 +209,12 @@ func TestListEndsWithItsConnection(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		v := startVoters(t, testRules(t, "one"), 3, 0, 0)
 		a, b := v.nodes[0], v.nodes[1]
-		list := a.remote(b.host.ID()).theirList.Load()
-		if list.inForce() == nil {
+		state := &a.remote(b.host.ID()).votes
+		if state.List() == nil {
 			t.Fatal("want a list")
 		}
 		must(0, a.host.Network().ClosePeer(b.host.ID()))
-		if list.inForce() != nil {
+		if state.List() != nil {
 			t.Error("the list outlives its connection")
 		}
 		a.dialUntil(t, b, "a new connection", func() bool { return a.isHandshaked(b.host.ID()) })
@@ -222,14 +231,12 @@ func TestVoteForOnePeerReachesAll(t *testing.T) {
 		for round, only := range []int{5, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1} {
 			vote := v.newVote(0, uint64(round)+1)
 			v.sendOnly(0, only, vote)
-			time.Sleep(2*reviewDelay + 50*time.Millisecond)
+			time.Sleep(2*votefilter.ReviewDelay + 50*time.Millisecond)
 			v.requireEverywhere(vote)
+			time.Sleep(2*votefilter.ReviewDelay + votefilter.Tick)
+			v.requireWholeMesh()
 			v.relist()
-		}
-		for i, n := range v.nodes {
-			if got := len(n.Mesh()); got != 5 {
-				t.Errorf("node %d: want all 5 peers in the mesh, which a negative score would end, got %d", i, got)
-			}
+			v.requireWholeMesh()
 		}
 	})
 }
@@ -240,7 +247,7 @@ func TestAuthorThatFallsSilentIsRelayedWithinTwoTicks(t *testing.T) {
 		v.seq++
 		must(0, v.nodes[2].PublishVote(t.Context(), v.newVote(2, 0)))
 		v.sendOnly(0, 1, v.newVote(0, 0))
-		time.Sleep(2 * filterTick)
+		time.Sleep(2 * votefilter.Tick)
 		v.requireEverywhere(v.newVote(0, 0))
 		v.sendOnly(0, 1, v.newVote(0, 1))
 		time.Sleep(10 * time.Millisecond)
@@ -252,9 +259,9 @@ func TestAuthorOfAnOverdueVoteIsRelayedForAWhile(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		v := startVoters(t, testRules(t, "one"), 3, 0, 0)
 		v.sendOnly(0, 1, v.newVote(0, 1))
-		time.Sleep(2 * filterTick)
+		time.Sleep(2 * votefilter.Tick)
 		v.requireCopies("soon after the overdue vote", 0, 0, 1)
-		time.Sleep(overduePause)
+		time.Sleep(votefilter.OverduePause)
 		v.requireCopies("the first vote after the pause", 0, 0, 1)
 		v.requireCopies("the next vote", 0, 0, 0)
 	})
@@ -283,12 +290,12 @@ func TestVoteForOnePeerReachesAllUnderLoad(t *testing.T) {
 func TestVoteThroughASecondIdentityReachesAll(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		v := startVoters(t, testRules(t, "one"), 3, 1, 0)
-		v.nodes[1].remote(v.nodes[0].host.ID()).votedSeq.Store(0) // as if the author had been silent towards it
-		time.Sleep(filterTick + 10*time.Millisecond)
+		v.nodes[1].remote(v.nodes[0].host.ID()).votes.VotedSeq.Store(0) // as if the author had been silent towards it
+		time.Sleep(votefilter.Tick + 10*time.Millisecond)
 		vote := v.newVote(0, 1)
 		must(0, v.nodes[0].gossip.votes.AddToBatch(t.Context(), &pubsub.MessageBatch{}, vote.Canonical()))
 		v.sendOnly(3, 1, vote)
-		time.Sleep(freshTicks*filterTick + 50*time.Millisecond)
+		time.Sleep(votefilter.FreshTicks*votefilter.Tick + 50*time.Millisecond)
 		if _, got := v.votes[2].got.Load(string(vote.Canonical())); !got {
 			t.Error("the vote has not reached the validator that lists its author")
 		}
@@ -304,7 +311,7 @@ func TestDiscardedVoteDoesNotCountAsHeard(t *testing.T) {
 		must(0, v.nodes[0].PublishVote(t.Context(), v.newVote(0, 0)))
 		time.Sleep(10 * time.Millisecond)
 		for i, want := range map[int]uint64{1: v.seq - 1, 2: v.seq} {
-			if got := v.nodes[i].remote(author).votedSeq.Load(); got != want {
+			if got := v.nodes[i].remote(author).votes.VotedSeq.Load(); got != want {
 				t.Errorf("node %d: want a vote of decision %d as the last one heard, got %d", i, want, got)
 			}
 		}
@@ -319,8 +326,10 @@ func TestAnnouncementThatIsDroppedForOnePeerReachesTheOther(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		f := v.nodes[1].gossip.voteFilter
 		ids := []string{messageID(voteMessage(vote.Canonical()))}
-		f.markRequested(ids)
-		f.announce(ids, "a peer that has left", v.nodes[2].host.ID())
+		f.MarkRequested(ids)
+		network := filterNetwork{v.nodes[1].Network}
+		network.Announce(ids, "a peer that has left")
+		network.Announce(ids, v.nodes[2].host.ID())
 		time.Sleep(10 * time.Millisecond)
 		v.requireEverywhere(vote)
 	})
@@ -331,38 +340,38 @@ func TestRequestedVoteIsNotWithheld(t *testing.T) {
 		v := startVoters(t, testRules(t, "one"), 3, 0, 0)
 		f := v.nodes[0].gossip.voteFilter
 		asker := v.nodes[1].host.ID()
-		list := v.nodes[0].remote(asker).theirList.Load().inForce()
+		rule := f.RuleFor(t.Context(), asker)
 		vote := voteMessage(v.newVote(2, 1).Canonical())
 		ids := []string{messageID(vote)}
-		f.addFresh(vote, false)
+		must(0, f.AddVote(v.nodes[2].host.ID(), vote))
 		block := blockMessage(vote.Data)
 		rpc := &pb.RPC{
 			Publish: []*pb.Message{vote, block},
 			Control: &pb.ControlMessage{Ihave: []*pb.ControlIHave{{TopicID: vote.Topic, MessageIDs: slices.Clone(ids)}}},
 		}
-		if !f.withhold(rpc, asker, list) || len(rpc.Publish) != 1 || rpc.Publish[0] != block || rpc.Control != nil {
+		if !must(rule.Apply(rpc, nil)) || len(rpc.Publish) != 1 || rpc.Publish[0] != block || rpc.Control != nil {
 			t.Errorf("want only the block, got %v", rpc)
 		}
 		v.nodes[0].gossip.inspect(asker, &pubsub.RPC{RPC: pb.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: ids}}}}})
-		if f.withhold(&pb.RPC{Publish: []*pb.Message{vote}}, asker, list) {
+		if must(rule.Apply(&pb.RPC{Publish: []*pb.Message{vote}}, nil)) {
 			t.Error("the answer to an IWANT is withheld")
 		}
 	})
 }
 
 func TestListOfTheLargestSetFitsItsLine(t *testing.T) {
-	want := line(directList{Direct: newBitmap(chain.MaxValidators, []int{chain.MaxValidators - 1})})
-	if got, err := readDirectList(bytes.NewReader(want)); err != nil || !got.Direct.has(chain.MaxValidators-1) {
+	want := line(votefilter.List{Direct: bitmap.New(chain.MaxValidators, []int{chain.MaxValidators - 1})})
+	if got, err := readDirectList(bytes.NewReader(want)); err != nil || !got.Direct.Has(chain.MaxValidators-1) {
 		t.Errorf("want %s, got %+v, %v", want, got, err)
 	}
-	if _, err := readDirectList(bytes.NewReader(line(directList{Direct: make(bitmap, 64)}))); !errors.Is(err, errLongLine) {
+	if _, err := readDirectList(bytes.NewReader(line(votefilter.List{Direct: make(bitmap.Set, 64)}))); !errors.Is(err, errLongLine) {
 		t.Errorf("want a line that is too long, got %v", err)
 	}
 }
 
 func FuzzDirectList(f *testing.F) {
-	f.Add(line(directList{}))
-	f.Add(line(directList{bitmap{0x0b, 0xff}, chain.Hash{1}}))
+	f.Add(line(votefilter.List{}))
+	f.Add(line(votefilter.List{Direct: bitmap.Set{0x0b, 0xff}, Validators: chain.Hash{1}}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		list, err := readDirectList(bytes.NewReader(raw))
 		if err != nil {
@@ -370,18 +379,6 @@ func FuzzDirectList(f *testing.F) {
 		}
 		if again := line(list); !bytes.HasPrefix(raw, again) || len(again) > maxDirectLine+1 {
 			t.Errorf("%q is encoded again as %q", raw, again)
-		}
-	})
-}
-
-func FuzzPeekVote(f *testing.F) {
-	vote := chain.NewVote(chain.AddressOf(make([]byte, 32)), 12, 3, chain.Notarize, chain.Candidate{Height: 4})
-	f.Add(vote.Canonical())
-	f.Add([]byte(`,"from":"`))
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		author, seq := peekVote(raw)
-		if v, err := chain.DecodeVote(raw); err == nil && (v.From != author || v.Seq != seq) {
-			t.Errorf("%q: got %q and %d", raw, author, seq)
 		}
 	})
 }

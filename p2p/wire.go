@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -95,32 +95,10 @@ type (
 	}
 	blockTxsRequest struct { // for transactions of a block, like getblocktxn of BIP 152
 		Block   chain.Hash `json:"block"`
-		Missing bitmap     `json:"missing"` // by their index in the block
+		Missing bitmap.Set `json:"missing"` // by their index in the block
 		Type    string     `json:"type"`
 	}
 )
-
-// bitmap is a set of numbers. Bit i%8 of byte i/8 stands for i. In text it is lowercase hex.
-type bitmap []byte
-
-func newBitmap(size uint64, numbers []int) bitmap {
-	b := make(bitmap, (size+7)/8)
-	for _, i := range numbers {
-		b[i/8] |= 1 << (i % 8)
-	}
-	return b
-}
-
-func (b bitmap) has(i uint64) bool { return i/8 < uint64(len(b)) && b[i/8]>>(i%8)&1 == 1 }
-
-// MarshalText implements encoding.TextMarshaler.
-func (b bitmap) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, b), nil }
-
-// UnmarshalText implements encoding.TextUnmarshaler. canonical.Unmarshal refuses uppercase.
-func (b *bitmap) UnmarshalText(text []byte) (err error) {
-	*b, err = hex.AppendDecode(nil, text)
-	return err
-}
 
 // parseRequest reads a request line without its newline, and returns one of the
 // request types. Its errors may be sent to the peer.

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Libp2p returns the key as the identity of a host.
@@ -42,6 +43,8 @@ func (h hostKey) Sign(message []byte) ([]byte, error) {
 	}
 	return signature[:], nil
 }
+
+var _ wiring.ExternalKey = hostKey{}
 
 // Starting hides failures of the signer from libp2p, until the caller asks for the first of them. From
 // such a failure on, the signer is not asked and all signatures are invalid, so the host has to be closed.

@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -146,20 +147,13 @@ func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 		}
 		return chain.Params{}, nil, connectionError{failure}
 	}
-	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), t.Inviter, Protocol)
+	st, err := peerstream.Open(ctx, h, t.Inviter, Protocol)
 	if err != nil {
 		return chain.Params{}, nil, connectionError{errors.New("the inviter refuses this invitation: it " + endedAdvice)}
 	}
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	line, err := canonical.Marshal(request{joiner})
 	if err == nil {
-		_, err = st.Write(append(line, '\n'))
-	}
-	if err == nil {
-		err = st.CloseWrite()
-	}
-	if err == nil {
-		line, err = io.ReadAll(io.LimitReader(st, chain.MaxParamsBytes+maxRequest))
+		line, err = peerstream.Fetch(ctx, st, append(line, '\n'), chain.MaxParamsBytes+maxRequest)
 	}
 	if err != nil {
 		return chain.Params{}, nil, connectionError{fmt.Errorf("ask the inviter: %w", err)}

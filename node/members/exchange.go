@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 const (
@@ -33,18 +34,21 @@ const (
 // message is what each side of an exchange sends: two lines, of which Protocol has only the first.
 type message struct{ list, state []byte }
 
-func (m message) write(st network.Stream) error {
-	if st.Protocol() != StateProtocol {
-		m.state = nil
+// encode returns the lines that a protocol has.
+func (m message) encode(proto protocol.ID) []byte {
+	if proto != StateProtocol {
+		return m.list
 	}
-	_, err := st.Write(slices.Concat(m.list, m.state))
-	return err
+	return slices.Concat(m.list, m.state)
 }
 
-func readMessage(st network.Stream) (m message, err error) {
-	lines := bufio.NewReader(io.LimitReader(st, MaxBytes+maxStateBytes))
+// maxMessageBytes limits both lines of a message together.
+const maxMessageBytes = MaxBytes + maxStateBytes
+
+func readMessage(from io.Reader, proto protocol.ID) (m message, err error) {
+	lines := bufio.NewReader(io.LimitReader(from, maxMessageBytes))
 	m.list, err = lines.ReadBytes('\n')
-	if err == nil && st.Protocol() == StateProtocol {
+	if err == nil && proto == StateProtocol {
 		m.state, err = lines.ReadBytes('\n')
 	}
 	return m, err
@@ -72,12 +76,12 @@ func (l *List) receive(from peer.ID, m message) (err error) {
 // that it knows.
 func (l *List) Serve(st network.Stream) {
 	defer time.AfterFunc(timeout, func() { _ = st.Reset() }).Stop()
-	m, err := readMessage(st)
+	m, err := readMessage(st, st.Protocol())
 	if err == nil {
 		err = l.receive(st.Conn().RemotePeer(), m)
 	}
 	if err == nil {
-		err = l.message().write(st)
+		_, err = st.Write(l.message().encode(st.Protocol()))
 	}
 	if err != nil {
 		_ = st.Reset()
@@ -90,22 +94,19 @@ func (l *List) Serve(st network.Stream) {
 func exchange(ctx context.Context, h host.Host, id peer.ID, m message, protocols ...protocol.ID) (message, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), id, protocols...)
+	st, err := peerstream.Open(ctx, h, id, protocols...)
 	if err != nil {
-		return message{}, fmt.Errorf("open %s: %w", Protocol, err)
+		return message{}, err
 	}
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	if err = m.write(st); err == nil {
-		err = st.CloseWrite()
-	}
-	if err == nil {
-		m, err = readMessage(st)
-	}
+	var answer message
+	err = peerstream.Ask(ctx, st, m.encode(st.Protocol()), maxMessageBytes, func(from io.Reader) (err error) {
+		answer, err = readMessage(from, st.Protocol())
+		return err
+	})
 	if err != nil {
-		_ = st.Reset()
 		return message{}, fmt.Errorf("exchange the members: %w", err)
 	}
-	return m, st.Close()
+	return answer, nil
 }
 
 // Ask returns the list of a connected peer, or nil if it admits everybody.

@@ -9,9 +9,6 @@ import (
 // Where validators take turns, neither a claim nor the headers behind it cost anything. So one peer could keep a node
 // waiting for ever, by sending a block now and then. There a claim yields to the word of the validators (protocol §12.3).
 
-// finalLedger is a Ledger of a chain that can have validators.
-type finalLedger interface{ Final() chain.Final }
-
 // mayBeFeigned reports whether all that speaks for a better chain costs nothing. A certificate would be a proof.
 func (s *Syncer) mayBeFeigned(own chain.Head) bool {
 	return s.cfg.Rules.Params.ByTurns() && s.ledger.Certified().Height <= own.Final.Height

@@ -4,17 +4,12 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // While a quorum has notarized a block, the ledger adopts no chain without it (protocol §12.6). So
 // sync neither fetches such a chain nor waits for it. Its peer is not to blame, and neither is
 // a peer that does not have the block of the newest certificate yet.
-
-// requirer is a Ledger of a chain that can have validators.
-type requirer interface {
-	// Required returns the block that the best chain must contain.
-	Required() chain.Cursor
-}
 
 // lack says that the chain of a peer did not contain the required or the certified block. The
 // peer's headers are checked again when one of these changes, or when it claims a later final block.
@@ -26,7 +21,7 @@ type lack struct {
 }
 
 func (s *Syncer) required() chain.Cursor {
-	if l, ok := s.ledger.(requirer); ok {
+	if l, ok := s.ledger.(wiring.RequiringLedger); ok {
 		return l.Required()
 	}
 	return chain.Cursor{}

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // firstSlice is how long the node follows the headers of one peer before it tries those of another.
@@ -22,7 +23,7 @@ type rotation struct {
 }
 
 func (s *Syncer) validators() chain.Validators {
-	if l, ok := s.ledger.(finalLedger); ok {
+	if l, ok := s.ledger.(wiring.FinalLedger); ok {
 		return l.Final().Validators
 	}
 	return nil

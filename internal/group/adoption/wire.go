@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 const (
@@ -38,17 +39,11 @@ func (c *Collector) Serve(st network.Stream) {
 	if err == nil {
 		line, err = canonical.Marshal(a)
 	}
-	if err == nil {
-		err = st.SetDeadline(time.Now().Add(askTimeout))
-	}
-	if err == nil {
-		_, err = st.Write(append(line, '\n'))
-	}
 	if err != nil {
 		_ = st.Reset()
 		return
 	}
-	_ = st.Close()
+	peerstream.Reply(st, append(line, '\n'), askTimeout)
 }
 
 // answer returns what this node tells a peer. It signs nothing.
@@ -70,13 +65,16 @@ func (c *Collector) answer(asker chain.Address) (answer, error) {
 func ask(ctx context.Context, h host.Host, id peer.ID) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), id, Protocol)
+	st, err := peerstream.Open(ctx, h, id, Protocol)
 	if err != nil {
 		return answer{}, err
 	}
-	defer st.Close()
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	return readAnswer(st)
+	var a answer
+	err = peerstream.Ask(ctx, st, nil, maxAnswerBytes, func(r io.Reader) (err error) {
+		a, err = readAnswer(r)
+		return err
+	})
+	return a, err
 }
 
 func readAnswer(from io.Reader) (a answer, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -143,7 +144,7 @@ func (s *State) ask(ctx context.Context, h host.Host) (answer, error) {
 		return answer{}, refusal{fmt.Errorf("cannot reach the founder: %s; check that lp2pnode found still runs there and that its port is open; or %s", bootstrap.Reason(err), used)}
 	}
 	silent := errors.New("the founder does not answer: it has just stopped, or " + used)
-	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), t.Inviter, Protocol)
+	st, err := peerstream.Open(ctx, h, t.Inviter, Protocol)
 	if err != nil {
 		return answer{}, refusal{silent}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 const (
@@ -121,11 +122,14 @@ func serve(st network.Stream, respond func(from chain.Address, r request) (answe
 }
 
 // exchange sends a request, reads the answer, and closes the stream.
-func exchange(ctx context.Context, st network.Stream, r request) (answer, error) {
-	defer st.Close()
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	if err := writeLine(st, r); err != nil {
-		return answer{}, err
-	}
-	return readAnswer(st)
+func exchange(ctx context.Context, st network.Stream, r request) (a answer, err error) {
+	err = peerstream.Ask(ctx, st, nil, maxAnswerBytes, func(from io.Reader) (err error) {
+		// This protocol ends a request with its newline, and leaves the stream open.
+		if err := writeLine(st, r); err != nil {
+			return err
+		}
+		a, err = readAnswer(from)
+		return err
+	})
+	return a, err
 }

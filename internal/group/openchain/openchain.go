@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -18,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
 const (
@@ -47,14 +47,7 @@ func Serve(h host.Host, a Answer) error {
 		return fmt.Errorf("encode the genesis file: %w", err)
 	}
 	line = append(line, '\n')
-	h.SetStreamHandler(Protocol, func(st network.Stream) {
-		_ = st.SetWriteDeadline(time.Now().Add(writeTimeout)) // If this fails, so does Write.
-		if _, err := st.Write(line); err != nil {
-			_ = st.Reset()
-			return
-		}
-		_ = st.Close()
-	})
+	h.SetStreamHandler(Protocol, func(st network.Stream) { peerstream.Reply(st, line, writeTimeout) })
 	return nil
 }
 
@@ -72,20 +65,18 @@ var ErrDeclined = errors.New("the node there does not hand out its genesis file"
 // Ask asks a connected peer for its chain. The error matches ErrBeyondBounds if the genesis file is larger than
 // CheckBounds allows, and larger than that of each chain that the user has already.
 func Ask(ctx context.Context, h host.Host, id peer.ID, known ...chain.Params) (Answer, error) {
-	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), id, Protocol)
+	st, err := peerstream.Open(ctx, h, id, Protocol)
 	if err != nil {
 		if offered, known := IsOffered(h, id); known && !offered {
 			return Answer{}, ErrDeclined
 		}
 		return Answer{}, errors.New("the node there closes the connection")
 	}
-	defer st.Close()
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	most := maxUnaskedBytes
 	for _, p := range known {
 		most = max(most, len(p.Canonical()))
 	}
-	raw, err := io.ReadAll(io.LimitReader(st, int64(most+answerOverhead+1)))
+	raw, err := peerstream.Fetch(ctx, st, nil, int64(most+answerOverhead+1))
 	if err != nil {
 		return Answer{}, fmt.Errorf("read the genesis file: %w", err)
 	}

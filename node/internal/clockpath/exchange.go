@@ -3,7 +3,6 @@ package clockpath
 import (
 	"bytes"
 	"context"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -75,9 +75,7 @@ func (f *Finder) paths() paths {
 }
 
 func (f *Finder) serve(st network.Stream) {
-	defer st.Close()
-	_ = st.SetDeadline(time.Now().Add(askEvery))
-	_, _ = st.Write(f.currentAnswer()) // the peer asks again
+	peerstream.Reply(st, f.currentAnswer(), askEvery)
 }
 
 func (f *Finder) currentAnswer() []byte {
@@ -143,14 +141,11 @@ func (f *Finder) peersToAsk() []peer.ID {
 func (f *Finder) ask(ctx context.Context, id peer.ID) paths {
 	ctx, cancel := context.WithTimeout(ctx, askEvery)
 	defer cancel()
-	st, err := f.host.NewStream(network.WithNoDial(ctx, protocolID), id, protocolID)
+	st, err := peerstream.Open(ctx, f.host, id, protocolID)
 	if err != nil {
 		return nil
 	}
-	reset := func() { _ = st.Reset() }
-	defer reset()
-	defer context.AfterFunc(ctx, reset)()
-	line, err := io.ReadAll(io.LimitReader(st, maxAnswer))
+	line, err := peerstream.Fetch(ctx, st, nil, maxAnswer)
 	if err != nil {
 		return nil
 	}

@@ -1,0 +1,106 @@
+// Package peerstream sends a request on a libp2p stream, and answers one. All protocols of the node follow the
+// same rules: a request never dials, a stream ends with its context, a failure resets the stream, and a success
+// closes it.
+package peerstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
+)
+
+// Open opens a stream to a connected peer, with the first of the protocols that the peer speaks. The caller
+// passes the stream to Use, Ask or Fetch, which end it.
+func Open(ctx context.Context, h host.Host, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	oldest := protocols[len(protocols)-1]
+	st, err := h.NewStream(network.WithNoDial(ctx, string(oldest)), id, protocols...)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", oldest, err)
+	}
+	return st, nil
+}
+
+// OpenOver is like Open, but uses one particular connection.
+func OpenOver(ctx context.Context, conn network.Conn, proto protocol.ID) (network.Stream, error) {
+	st, err := conn.NewStream(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", proto, err)
+	}
+	err = guard(ctx, st, func() error {
+		if err := st.SetProtocol(proto); err != nil {
+			return err
+		}
+		return multistream.SelectProtoOrFail(proto, st)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", proto, errors.Join(ctx.Err(), err))
+	}
+	return st, nil
+}
+
+// guard calls use, and resets the stream if ctx ends meanwhile or use fails.
+func guard(ctx context.Context, st network.Stream, use func() error) error {
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	err := use()
+	if err != nil {
+		_ = st.Reset()
+	}
+	return err
+}
+
+// Use calls use and closes the stream. It resets the stream instead if ctx ends or use fails.
+func Use(ctx context.Context, st network.Stream, use func() error) error {
+	if err := guard(ctx, st, use); err != nil {
+		return err
+	}
+	return st.Close()
+}
+
+// Ask writes a request and closes its side of the stream, unless the request is nil. It then calls read, which
+// can read at most limit bytes, and ends the stream as Use does.
+func Ask(ctx context.Context, st network.Stream, request []byte, limit int64, read func(io.Reader) error) error {
+	err := guard(ctx, st, func() error {
+		if request != nil {
+			if _, err := st.Write(request); err != nil {
+				return err
+			}
+			if err := st.CloseWrite(); err != nil {
+				return err
+			}
+		}
+		return read(io.LimitReader(st, limit))
+	})
+	if err == nil {
+		_ = st.Close() // The answer is complete, even if the connection has ended since.
+	}
+	return err
+}
+
+// Fetch is Ask for an answer that ends with the stream. An answer of more than limit bytes is cut off.
+func Fetch(ctx context.Context, st network.Stream, request []byte, limit int64) (answer []byte, err error) {
+	err = Ask(ctx, st, request, limit, func(r io.Reader) error {
+		answer, err = io.ReadAll(r)
+		return err
+	})
+	return answer, err
+}
+
+// Reply writes an answer and closes the stream. If the peer does not take the answer in time, Reply resets the
+// stream, so that the peer cannot mistake a part of the answer for the whole.
+func Reply(st network.Stream, answer []byte, timeout time.Duration) {
+	_ = st.SetWriteDeadline(time.Now().Add(timeout)) // If this fails, so does Write.
+	if _, err := st.Write(answer); err != nil {
+		_ = st.Reset()
+		return
+	}
+	_ = st.Close()
+}
