@@ -47,6 +47,11 @@ func underAllRules(modes []rulesMode, cases []waitCase) []waitCase {
 			}
 			other := c
 			other.name, other.rules = c.name+"-"+string(mode), mode
+			if mode == adopting && c.name == "7-distant-2-dead" {
+				// Two pairs can fork once just after the adoption, which costs six blocks. The limit on the share of
+				// lost blocks is meant for forks that go on, so the run needs about a hundred blocks.
+				other.records = 3 * c.records
+			}
 			if c.tier == tier.Simulation {
 				other.tier = tier.Long
 			}
