@@ -4,6 +4,7 @@ import (
 	"flag"
 	"go/types"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,20 +15,49 @@ import (
 
 var updateNames = flag.Bool("update", false, "write testdata/api.txt")
 
+// forUsers are the public packages that can get new names, because users' programs call them. The others connect
+// the node's parts or are tools. They keep the names that were released, and get no more.
+var forUsers = []string{
+	"api", "api/client", "api/client/archive", "api/client/job", "api/lab",
+	"chain", "chain/canonical", "chain/input", "chain/merkle", "chain/record",
+	"node", "node/app", "node/keys", "node/nodetest",
+}
+
+func isForUsers(name string) bool {
+	pkg, _, _ := strings.Cut(name, ".")
+	return slices.Contains(forUsers, pkg)
+}
+
+func TestWiringPackagesGetNoNewNames(t *testing.T) {
+	for name, want := range map[string]bool{
+		"api/client.Client.New": true, "node.Config.New": true, "chain.New": true,
+		"p2p.Config.OnNew": false, "chain/ledger.New": false, "node/doctor.Config.New": false, "newpackage.New": false,
+	} {
+		if got := isForUsers(name); got != want {
+			t.Errorf("%s: want %t, got %t", name, want, got)
+		}
+	}
+}
+
 // Each exported name is promised for ever, so a new one has to be a decision.
 func TestExportedNamesAreListed(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
 	const path = "testdata/api.txt"
 	now := exportedNames(loadModule(t, "../.."))
-	if *updateNames {
-		check(t, os.WriteFile(path, []byte(strings.Join(now.sorted(), "\n")+"\n"), 0o644))
-	}
 	text, err := os.ReadFile(path)
 	check(t, err)
 	listed := facts{}
 	for name := range strings.FieldsSeq(string(text)) {
 		listed[name] = true
+	}
+	if wires := slices.DeleteFunc(now.without(listed), isForUsers); len(wires) > 0 {
+		t.Fatalf("%v would be promised for ever, in packages that only connect the node's parts.\n"+
+			"Pass a new wire through internal/wiring, or through another internal package.", wires)
+	}
+	if *updateNames {
+		check(t, os.WriteFile(path, []byte(strings.Join(now.sorted(), "\n")+"\n"), 0o644))
+		return
 	}
 	if added, gone := now.without(listed), listed.without(now); len(added)+len(gone) > 0 {
 		t.Errorf("%s lacks %v, and the code lacks %v.\nMove what users need not call below internal/. To promise the rest, run this test with -update.", path, added, gone)
