@@ -98,7 +98,7 @@ step_tools() {
 	need node nodejs
 	need_version node 18
 	if planned lint; then tools_for_lint; fi
-	if planned tiers; then tools_for_tiers; fi
+	if planned tiers || planned repeat; then tools_for_tiers; fi
 	if [ "$size" != usual ]; then
 		need mkdocs
 		need_package mkdocs-material has_material_theme

@@ -6,12 +6,15 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // built is the directory of the program that all tests share.
 var built string
 
 func TestMain(m *testing.M) {
+	testenv.Isolate()
 	var err error
 	if built, err = os.MkdirTemp("", "compat"); err != nil {
 		panic(err)

@@ -12,12 +12,14 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // built is the directory of the compiled programs, which all tests share.
 var built string
 
 func TestMain(m *testing.M) {
+	testenv.Isolate()
 	var err error
 	if built, err = os.MkdirTemp("", "platforms"); err != nil {
 		panic(err)

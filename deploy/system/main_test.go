@@ -11,6 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
@@ -34,7 +35,13 @@ type withProgram struct{ m *testing.M }
 
 func (w withProgram) Run() int {
 	flag.Parse()
-	needed := os.Getenv("LP2P_TEST") != "" || flag.Lookup("test.bench").Value.String() != ""
+	hasBenchmarks := flag.Lookup("test.bench").Value.String() != ""
+	if hasBenchmarks {
+		testenv.Isolate("LP2P_BENCH_", "LP2P_LARGE")
+	} else {
+		testenv.Isolate()
+	}
+	needed := os.Getenv("LP2P_TEST") != "" || hasBenchmarks
 	if !needed || os.Getenv(builtMark) != "" {
 		return w.m.Run()
 	}

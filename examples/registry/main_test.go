@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/app"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 	case "member":
 		runMember(os.Args[1], os.Args[2], os.Args[3:])
 	}
+	testenv.Isolate()
 	os.Exit(m.Run())
 }
 

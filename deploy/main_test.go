@@ -1,0 +1,12 @@
+package deploy_test
+
+import (
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
+)
+
+func TestMain(m *testing.M) {
+	testenv.Isolate()
+	m.Run()
+}
