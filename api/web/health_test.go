@@ -39,10 +39,16 @@ func (n *liveNode) withFields(prefix string, add func(status int) map[string]any
 	})).URL
 }
 
-// healthCodes returns the codes that the page shows above its view, sorted.
+// openDetails shows the diagnosis below the sentence about the node's health.
+func (b *tab) openDetails() {
+	b.t.Helper()
+	b.await(`((details) => details && (details.open = true))(document.querySelector("#health details"))`)
+}
+
+// healthCodes returns the codes that the page shows under Details, sorted.
 func (b *tab) healthCodes() []string {
 	b.t.Helper()
-	b.await(`document.querySelector("#health b")`)
+	b.openDetails()
 	return eval[[]string](b, `[...document.querySelectorAll("#health [data-code]")].filter((e) => e.checkVisibility()).map((e) => e.dataset.code).sort()`)
 }
 
@@ -56,9 +62,9 @@ func TestPageShowsEveryWarningAndFailedCheckWhateverItsCode(t *testing.T) {
 		problems, warnings []client.Check
 		verdict            string
 	}{
-		{nil, []client.Check{lost}, "Something needs attention."},
-		{nil, []client.Check{open, future, lost}, "Something needs attention."},
-		{[]client.Check{future}, []client.Check{open}, "Something is wrong."},
+		{nil, []client.Check{lost}, "Recording works, but this node needs its operator’s attention."},
+		{nil, []client.Check{open, future, lost}, "Recording works, but this node needs its operator’s attention."},
+		{[]client.Check{future}, []client.Check{open}, "Records may be delayed, because this node has a problem."},
 	} {
 		b.open(n.withFields("/v1/status", func(int) map[string]any { return map[string]any{"problems": c.problems, "warnings": c.warnings} }))
 		var want []string

@@ -275,7 +275,7 @@ func TestPageNamesAMissingValidator(t *testing.T) {
 	if got := b.healthCodes(); !slices.Contains(got, "validator_missing") || strings.Contains(b.text(), "Nothing is wrong") {
 		t.Fatalf("the page has the codes %q, and says %s", got, b.text())
 	}
-	b.awaitText("#margin", "No more may fail")
+	b.awaitText("#margin", "no more may fail")
 	b.awaitText("#working", "1 of 2")
 	b.awaitText(`#members [data-state="missing"]`, "missing")
 	b.awaitText("#latest", "a text")
@@ -322,13 +322,15 @@ func TestLedgerWithCoinsAndWithoutOrganisationsListsItsValidators(t *testing.T) 
 	b.checkPage(n.url)
 }
 
-// TestScreensOfALedger saves pictures of a ledger under two loads, and with a validator missing. It takes over three minutes.
+// TestScreensOfALedger saves pictures of a ledger under two loads, and with one and two validators missing. It
+// takes over three minutes.
 func TestScreensOfALedger(t *testing.T) {
 	if os.Getenv("LP2P_SCREENS") == "" {
 		t.Skip("LP2P_SCREENS names no directory for the pictures")
 	}
 	nodes := startLedger(t)
 	n := nodes[0]
+	n.receipt(n.order(northAdmin, chain.AddWriterOrder(n.Rules().SignWriterRequest("north", seedOf(clerk)))).ID())
 	shoot := func(name, condition string, views ...string) {
 		t.Run(name, func(t *testing.T) {
 			b := openTab(t, 1280, 860)
@@ -353,5 +355,13 @@ func TestScreensOfALedger(t *testing.T) {
 	stop = n.keepRecording(2)
 	nodes[3].stop()
 	shoot("missing", `document.querySelector('[data-state="missing"]')`, "network")
-	stop()
+	n.newestOf(stop())
+	nodes[2].stop()
+	t.Run("outage", func(t *testing.T) {
+		b := openTab(t, phoneWidth, 640)
+		b.openAsClerk(n.url + "/")
+		b.recordFile("Contract 17.pdf")
+		b.awaitText(".delay", "south and west are offline")
+		b.saveWindow("page-outage")
+	})
 }

@@ -126,7 +126,9 @@ func TestPageSaysWhetherAnythingIsWrong(t *testing.T) {
 	b.view("#/peers")
 	b.await(`getComputedStyle(document.querySelector("#health")).display === "none"`)
 	free(1 << 20)
-	b.awaitText("#health", "Something is wrong. Disk: 1 MiB free")
+	b.awaitText("#health b", "This node’s disk is almost full")
+	b.openDetails()
+	b.awaitText("#health li", "Disk: 1 MiB free")
 	b.awaitText("#health .fix", "Free disk space")
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)
@@ -144,6 +146,8 @@ func TestPageSaysWhyItsNodeIsCutOff(t *testing.T) {
 	n := openNode(t, cfg)
 	n.run()
 	b.open(n.url + "/#/peers")
+	b.awaitText("#health b", "This node is cut off from its network")
+	b.openDetails()
 	b.awaitText("#health .cutoff", "because it has no peers")
 	b.awaitText("main", "/ip4/127.0.0.1/tcp/1: connection refused")
 	for _, wrong := range eval[[]string](b, audit) {

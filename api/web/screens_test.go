@@ -246,21 +246,23 @@ func TestScreens(t *testing.T) {
 	}
 }
 
+// saveWindow saves a picture of the first screen in the directory LP2P_SCREENS.
+func (b *tab) saveWindow(name string) {
+	b.t.Helper()
+	eval[bool](b, `(document.activeElement.blur(), scrollTo(0, 0), true)`)
+	png, err := run(b, chromedp.CaptureScreenshot())
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	write(b.t, filepath.Join(os.Getenv("LP2P_SCREENS"), name+".png"), png)
+}
+
 // TestScreensOfRecords saves the pictures of the view Records that the manual has.
 func TestScreensOfRecords(t *testing.T) {
-	dir := os.Getenv("LP2P_SCREENS")
-	if dir == "" {
+	if os.Getenv("LP2P_SCREENS") == "" {
 		t.Skip("LP2P_SCREENS names no directory for the pictures")
 	}
 	b, n := openTab(t, 1280, 800), newOffice(t)
-	shoot := func(name string) {
-		eval[bool](b, `(document.activeElement.blur(), scrollTo(0, 0), true)`)
-		png, err := run(b, chromedp.CaptureScreenshot())
-		if err != nil {
-			t.Fatal(err)
-		}
-		write(t, filepath.Join(dir, name+".png"), png)
-	}
 	const signed, offer = "Contract 17.pdf", "Offer 2026-031.pdf"
 	text := strings.Repeat("pay 100\n", 11_250)
 	n.sampleRecords()
@@ -271,7 +273,7 @@ func TestScreensOfRecords(t *testing.T) {
 	b.awaitText("#admission", "not admitted")
 	b.do(chromedp.Focus(chromedp.CSS("#organisation")), chromedp.KeyEvent("n"))
 	b.await(`document.querySelector("#request .copy")`)
-	shoot("page-admission")
+	b.saveWindow("page-admission")
 
 	b.do(chromedp.EmulateViewport(1280, 1320))
 	b.openAsClerk(n.url + "/")
@@ -279,11 +281,11 @@ func TestScreensOfRecords(t *testing.T) {
 	b.awaitRow(offer, "new")
 	b.awaitRow(signed, "recorded")
 	b.awaitText("#list", signed)
-	shoot("page-records")
+	b.saveWindow("page-records")
 
 	b.do(chromedp.EmulateViewport(phoneWidth, 780))
 	b.open(n.url + "/")
 	b.drop("#findfile", filepath.Join(files, "altered", signed), filepath.Join(files, "receipt.json"))
 	b.awaitText("#verdict", "NOT VALID")
-	shoot("page-phone")
+	b.saveWindow("page-phone")
 }

@@ -44,6 +44,7 @@ func TestFirstHourInOneHome(t *testing.T) {
 	}
 	u.found()
 	ledger := u.useLedger()
+	u.admitClerk("localhost", "DNS", newParty(t, "administrator", t.TempDir()), newParty(t, "Anna", t.TempDir()))
 	u.requireClearChoices(ledger)
 	u.restoreNorth(ledger)
 	u.syncEastFromItsKey()

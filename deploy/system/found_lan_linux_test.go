@@ -120,4 +120,8 @@ func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	east.begin(u.line("consortium", "--bootstrap"), false)
 	east.sees("has become a member")
 	u.requireClosed(east)
+
+	t.Log("a clerk of north records from a machine behind a router")
+	u.types(u.all[0], "key export admin", "wrote admin.age")
+	u.admitClerk(u.net.address(machines[0].name), "IP", u.party(public(), "administrator"), u.party(u.net.home(false), "Anna"))
 }

@@ -145,9 +145,11 @@ func (v *viewer) lookFromOutside(ctx context.Context, cfg doctor.Config) (seen o
 	return seen
 }
 
-// summaryScript waits for the summary, and returns its verdict and the codes that begin on the first screen.
+// summaryScript waits for the summary, and opens its details, and returns its verdict and the codes that begin on
+// the first screen.
 const summaryScript = `(async () => {
 	while (!document.querySelector("#health b")) await new Promise((done) => setTimeout(done, 10));
+	document.querySelector("#health details")?.setAttribute("open", "");
 	const shown = (e) => e.checkVisibility() && e.getBoundingClientRect().top < innerHeight;
 	const codes = [...document.querySelectorAll("[data-code]")].filter(shown).map((e) => e.dataset.code);
 	return { verdict: document.querySelector("#health b").innerText, codes };

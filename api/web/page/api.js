@@ -9,7 +9,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string,
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
- *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[]}} Status
+ *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
+ *   ended?: Cursor & {timestamp: number}}} Status
  * @typedef {{bytes: number, growth_per_day: number, days_left?: number,
  *   organisations?: {name: string, share: number}[]}} StoreUsage
  * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check

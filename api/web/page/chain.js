@@ -53,7 +53,8 @@ export async function show(app, main, args, signal) {
         + "Nobody can change an old block without changing all blocks after it. ",
       !traits.byTurns && [h("a", { href: "#/mine" }, "Try it yourself"), ". "],
       paired && "Validators make blocks in pairs, and each pair has one row. ",
-      "The newest is on top."),
+      "The newest is on top.",
+      traits.byTurns && [" ", h("a", { href: "#/forks" }, "Forks"), " shows the blocks that did not become final."]),
     nav,
     h("div", { class: "scroll", tabindex: "0", role: "region", "aria-label": "Blocks" },
       h("table", { id: "blocks", class: traits.byTurns && "steady" },
@@ -61,7 +62,7 @@ export async function show(app, main, args, signal) {
         h("thead", {},
           h("tr", {},
             ["Height", "Hash", ifMined("Found", "Time"), "Transactions",
-              ...ifMined(["Difficulty", "Miner"], ["Producer"]), "Note"].map((t) =>
+              ...ifMined(["Difficulty", "Miner", "Note"], ["Producer"])].map((t) =>
               h("th", { scope: "col" }, t)))),
         rows)));
 
@@ -115,5 +116,5 @@ function stepRow([b, second], { status, validators }) {
     !traits.byTurns && h("td", { "data-label": "Difficulty" }, rough(b.difficulty)),
     h("td", { "data-label": ifMined("Miner", "Producer") },
       producer ? h("a", { href: "#/account/" + b.miner }, nameOf(producer)) : accountLink(b.miner, status?.miner)),
-    h("td", { "data-label": "Note", class: "note" }, b.data));
+    !traits.byTurns && h("td", { "data-label": "Note", class: "note" }, b.data));
 }

@@ -7,6 +7,7 @@ import { dropZone } from "./drop.js";
 import { parseGenesis } from "./finality.js";
 import { bytes, count } from "./format.js";
 import { isTimeStamp } from "./formats.js";
+import { impactOf } from "./impact.js";
 import { readText } from "./input.js";
 import { storedArchive } from "./outbox.js";
 import { pair } from "./pairing.js";
@@ -71,6 +72,7 @@ export class Field {
     this.writer = new WriterPanel(app, () => this.keyChanged());
     this.element = h("div", {}, this.zone, this.message, this.card, this.writer.element);
     this.keyChanged();
+    for (const kind of ["status", "connection"]) app.live.addEventListener(kind, () => this.drawDelays());
   }
 
   /** Returns the sender of the browser's key. */
@@ -230,6 +232,15 @@ export class Field {
     this.foot.hidden = this.rows.length < 2;
     this.all.hidden = offered < 2 || !this.writer.mayWrite;
     setText(this.all, `Record all ${count(offered)}`);
+    this.drawDelays();
+  }
+
+  /** Says in the row of each record that is on its way why it has to wait. */
+  drawDelays() {
+    const { connected, status, validators } = this.app.live;
+    const cause = connected && status && impactOf(status, validators).cause;
+    const words = cause ? `Waiting, because ${cause}. It will be completed automatically, so you need not record it again.` : "";
+    for (const row of this.rows) setText(row.delay, row.state === "sending" ? words : "");
   }
 
   /** Gives each receipt its verdicts, when all that the user has given is read. */

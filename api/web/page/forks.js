@@ -6,7 +6,7 @@ import { fill, h, s, setText, throttled, update } from "./dom.js";
 import { clock, count, duration, origin, plural, rough } from "./format.js";
 import { describe, transactionMove, transactionSummary } from "./reorg.js";
 import { branches, layOut, seenBy } from "./tree.js";
-import { ifMined } from "./traits.js";
+import { ifMined, traits } from "./traits.js";
 import { blockLink, finalTag, section, txLink } from "./ui.js";
 
 /** @typedef {import("./api.js").BlockInfo} BlockInfo */
@@ -66,7 +66,7 @@ export async function show(app, main, args, signal) {
       branches(then, now).map((b) =>
         h("li", { class: b.best ? "best" : "side" },
           blockLink(b.tip.hash, count(b.tip.height)),
-          h("span", {},
+          traits.byTurns ? h("span", {}, b.best ? " is the best chain" : " is a side branch") : h("span", {},
             " work ",
             h("b", {}, rough(Number(b.tip.work))),
             b.best ? ", the most: this is the best chain" : `, ${rough(Number(b.behind))} hashes behind`))));

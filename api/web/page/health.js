@@ -1,13 +1,14 @@
-// Whether anything is wrong with the node or its validators: a summary above every view.
+// The summary above every view: one sentence for the reader, and the diagnosis for the operator under Details.
 
 import { h, update } from "./dom.js";
 import { bytes, plural } from "./format.js";
+import { impactOf } from "./impact.js";
 import { nameOf, statesOf } from "./validators.js";
 
 /**
  * @typedef {import("./api.js").Status} Status
  * @typedef {import("./api.js").Validators} Validators
- * @typedef {{code?: string, failed: boolean, text: string, fix: string}} Problem failed is false for a warning
+ * @typedef {{code?: string, text: string, fix: string}} Problem
  */
 
 /** @param {string} text */
@@ -15,9 +16,9 @@ function sentence(text) {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
 }
 
-/** @param {import("./api.js").Check} check @param {boolean} failed @returns {Problem} */
-function problemOf({ name, code, detail, fix }, failed) {
-  return { code, failed, text: sentence(name ? `${name}: ${detail}` : detail), fix: fix ? sentence(fix) : "" };
+/** @param {import("./api.js").Check} check @returns {Problem} */
+function problemOf({ name, code, detail, fix }) {
+  return { code, text: sentence(name ? `${name}: ${detail}` : detail), fix: fix ? sentence(fix) : "" };
 }
 
 /**
@@ -33,14 +34,14 @@ export function problems(st, validators) {
     if (code === undefined || !reported.has(code)) warnings.push({ name: "", code, detail, fix });
   };
   if (st.duplicate && !reported.has("duplicate_key")) add("key_copied", st.duplicate);
-  if (st.time_warning && !reported.has("clock_wrong")) add(undefined, st.time_warning);
-  for (const { validator, state } of statesOf(validators)) {
+  if (st.time_warning && !st.ended && !reported.has("clock_wrong")) add(undefined, st.time_warning);
+  for (const { validator, state } of statesOf(st.ended ? null : validators)) {
     const who = "validator " + nameOf(validator);
     if (state === "equivocated") add("validator_contradicts", `${who} has equivocated`, "contact its operator");
     if (state === "missing") add("validator_missing", `${who} is missing: ${validator.missing}`, "contact its operator");
     if (state === "away") add(undefined, `${who} is not connected, and has not taken part in the latest votes`);
   }
-  return [...failed.map((c) => problemOf(c, true)), ...warnings.map((c) => problemOf(c, false))];
+  return [...failed, ...warnings].map(problemOf);
 }
 
 /**
@@ -55,51 +56,69 @@ export function nodeSummary(st) {
 }
 
 /**
- * Returns the first words of the summary, and the class that colours it.
+ * Returns the diagnosis. If several problems in a row have the same advice, only the last one shows it.
  * @param {Status} st @param {Problem[]} found
  */
-function verdictOf(st, found) {
-  const failed = found.filter((p) => p.failed);
-  if (failed.some((p) => p.code !== "catching_up")) return { tone: "wrong", words: "Something is wrong." };
-  if (failed.length > 0) return { tone: "busy", words: "This node is not ready yet." };
-  if (found.length > 0) return { tone: "busy", words: "Something needs attention." };
-  if (st.cut_off) return { tone: "busy", words: "This node is cut off." };
-  return { tone: st.waiting_votes?.length ? "busy" : "good", words: "✓ Nothing is wrong." };
+function diagnosis(st, found) {
+  return [
+    ...found.map(({ code, text, fix }, i) =>
+      h("li", { "data-code": code }, text, " ", fix !== found[i + 1]?.fix && h("span", { class: "fix" }, fix))),
+    ...st.cut_off && !st.ended ? [h("li", { class: "cutoff", "data-code": st.cut_off_code },
+      `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`)] : [],
+  ];
 }
 
-/** @param {string} tag @param {Problem} problem */
-function problemElement(tag, { code, text, fix }) {
-  return h(tag, { "data-code": code }, text, " ", h("span", { class: "fix" }, fix));
+/** @param {string} tag @param {Status} st */
+function waitingVotes(tag, { waiting_votes: votes = [], ended }) {
+  return (ended ? [] : votes).map((v) =>
+    h(tag, { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || ""))));
 }
+
+/**
+ * Returns the sentence. Screen readers announce only this part, because the others change all the time.
+ * @param {string} words @param {string} [rest]
+ */
+function headline(words, rest) {
+  return h("p", {}, h("b", { role: "status" }, words), rest && " " + rest);
+}
+
+/**
+ * Returns the summary, and the class that colours it.
+ * @param {Status} st @param {Validators | null} validators
+ */
+function summaryOf(st, validators) {
+  const { recording, words } = impactOf(st, validators);
+  if (words === "") {
+    const votes = waitingVotes("p", st);
+    return { tone: votes.length > 0 ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", nodeSummary(st)), ...votes] };
+  }
+  const items = [...diagnosis(st, problems(st, validators)), ...waitingVotes("li", st)];
+  const isCalm = recording === "ended" && !st.problems?.length;
+  return {
+    tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy",
+    parts: [headline(words), items.length > 0 && h("details", {}, h("summary", {}, "Details"), h("ul", {}, items))],
+  };
+}
+
+const NO_ANSWER = "This node does not answer, so you cannot check or record documents here until it is back.";
 
 /** How long a status counts without an event stream. The page asks every three seconds. */
 const STATUS_LASTS_MS = 7000;
 
 /**
- * Draws the summary. It is empty while the node does not answer. A node with a damaged store or a stuck ledger opens no
- * event stream, but its status says why.
+ * Draws the summary. A node with a damaged store or a stuck ledger opens no event stream, but its status says why, so
+ * the summary is empty between the loss of the stream and the next status or its expiry.
  * @param {Element} line @param {import("./live.js").Live} live
  */
 export function watchHealth(line, live) {
   let hasAnswered = false;
+  let hasExpired = false;
   let expiry = 0;
   const draw = () => {
     const st = live.connected || hasAnswered ? live.status : null;
-    if (!st) return update(line);
-    const found = problems(st, live.validators);
-    const { tone, words } = verdictOf(st, found);
+    const { tone, parts } = st ? summaryOf(st, live.validators) : { tone: "wrong", parts: [hasExpired && headline(NO_ANSWER)] };
     line.className = tone;
-    // Only the first words are announced to screen readers, because the others change all the time.
-    update(line,
-      h("p", {},
-        h("b", { role: "status" }, words), " ",
-        found.length === 0 && nodeSummary(st),
-        found.length === 1 && problemElement("span", found[0])),
-      found.length > 1 && h("ul", {}, found.map((p) => problemElement("li", p))),
-      st.cut_off && h("p", { class: "cutoff", "data-code": st.cut_off_code },
-        `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`),
-      (st.waiting_votes ?? []).map((v) =>
-        h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
+    update(line, parts);
   };
   const forget = () => {
     hasAnswered = false;
@@ -107,8 +126,12 @@ export function watchHealth(line, live) {
   };
   const noteStatus = () => {
     hasAnswered = true;
+    hasExpired = false;
     window.clearTimeout(expiry);
-    expiry = window.setTimeout(forget, STATUS_LASTS_MS);
+    expiry = window.setTimeout(() => {
+      hasExpired = true;
+      forget();
+    }, STATUS_LASTS_MS);
     draw();
   };
   live.addEventListener("status", noteStatus);

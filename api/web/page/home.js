@@ -22,11 +22,11 @@ export async function show(app, main, [part, text = ""], signal) {
     return fill(main, h("h1", { tabindex: "-1" }, "Records"), newest.element);
   }
   fill(main,
-    h("h1", { tabindex: "-1" }, "Check or record a document"),
+    h("h1", { tabindex: "-1" }, traits.ended ? "Check a document" : "Check or record a document"),
     h("p", { class: "about" }, "A record proves that a document existed at a certain time, and that nobody has changed it since."),
     own.element, newest.element,
     h("div", { class: "others" },
-      h("details", {}, h("summary", {}, "Record a text"), textForm(own)),
+      !traits.ended && h("details", {}, h("summary", {}, "Record a text"), textForm(own)),
       h("details", {}, h("summary", {}, "Show the history of a subject"), subjectForm()),
       h("p", {}, h("a", { href: "#/receipt" }, "Check a receipt with more options"))));
   // Otherwise the browser opens a file that misses the field, in place of the page.

@@ -6,13 +6,13 @@ import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, bytes, clock, count, duration, nodeName, plural, recordSummary, short } from "./format.js";
 import { hasOverdueBlock, isOverdue } from "./history.js";
 import { howToJoin } from "./join.js";
-import { membersOf, memberTable } from "./members.js";
+import { memberNames, membersOf, memberTable } from "./members.js";
 import { nodeBalance } from "./nodecoins.js";
 import { perMinute } from "./pace.js";
 import { describeMargin, quorumBar } from "./quorum.js";
 import { organisationLink } from "./senders.js";
 import { traits } from "./traits.js";
-import { accountLink, fact, table } from "./ui.js";
+import { accountLink, copyable, fact, table } from "./ui.js";
 import { statesOf } from "./validators.js";
 
 /**
@@ -38,9 +38,13 @@ function activity(st) {
 
 /** @param {Status} st */
 function ledgerFacts(st) {
+  const genesis = fact("Genesis hash", copyable(st.genesis),
+    "It identifies this ledger. Give it to anyone who wants to check one of your proofs.", { class: "fact genesis" });
+  if (st.ended) return [genesis, st.store && fact("Size", bytes(st.store.bytes), "It does not grow any more.")];
   return [
+    genesis,
     st.final && fact("Final block", h("a", { href: "#/chain" }, count(st.final.height)), "No node reverts it, or any block before it."),
-    fact("Waiting", h("a", { href: "#/pool" }, count(st.pool)), "Transactions in the mempool, not in a block yet."),
+    fact("Mempool", h("a", { href: "#/pool" }, count(st.pool)), "Transactions that are not in a block yet."),
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Connected nodes that follow the same chain."),
     fact("This node", nodeName(st.agent) || short(st.peer_id), activity(st)),
     ...storeFacts(st),
@@ -119,10 +123,11 @@ function validatorSummary() {
     const states = statesOf(all);
     // A node that is cut off cannot know which of the others work.
     const counted = states.filter(({ validator, state }) => cutOff ? validator.connected : state === "working");
+    const real = states.filter(({ state }) => state !== "keyless");
     const { tone, words } = describeMargin(states, { conflict: all.conflict, cutOff });
     update(numbers,
       h("p", { class: "over" }, cutOff ? "Validators within reach" : "Validators at work"),
-      h("p", { class: "big", id: "working" }, count(counted.length), h("span", {}, ` of ${count(states.length)}`)));
+      h("p", { class: "big", id: "working" }, count(counted.length), h("span", {}, ` of ${count(real.length)}`)));
     margin.className = tone;
     setText(margin, words);
     update(bar, !cutOff && quorumBar(states));
@@ -130,15 +135,35 @@ function validatorSummary() {
   return { element: h("div", { class: "validators" }, numbers, bar, margin), draw };
 }
 
+/**
+ * Shows a ledger that has ended. It has no validators at work, and no pace.
+ * @param {Live} live @param {Status} status @param {HTMLElement} main @param {AbortSignal} signal
+ */
+async function showEnded(live, status, main, signal) {
+  const register = traits.organisations ? await get("/v1/organisations", signal) : null;
+  const last = status.ended?.height ?? 0;
+  fill(main,
+    h("h1", { tabindex: "-1", class: "hidden" }, "Ledger"),
+    h("section", { class: "hero" }, h("div", {},
+      h("p", { class: "over" }, "Last block"), h("p", { class: "big" }, count(last)),
+      h("a", { class: "button", href: "#/records" }, "Check a document"))),
+    h("div", { class: "columns" },
+      h("section", { class: "card", id: "members" },
+        h("h2", {}, "Members"), memberNames(membersOf(statesOf(live.validators), register))),
+      latestRecords(live, signal)),
+    h("dl", { class: "facts" }, ledgerFacts(status)));
+}
+
 /** @type {import("./main.js").View} */
 export async function show({ live, params }, main, _args, signal) {
+  main.classList.add("ledger");
+  if (live.status?.ended) return showEnded(live, live.status, main, signal);
   const rate = h("p", { class: "big", id: "rate" });
   const validators = validatorSummary();
   const members = h("div", {});
   const facts = h("dl", { class: "facts" });
   const join = h("div", {});
   const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
-  main.classList.add("ledger");
   fill(main,
     h("h1", { tabindex: "-1", class: "hidden" }, "Ledger"),
     h("section", { class: "hero" },

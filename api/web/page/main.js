@@ -4,9 +4,8 @@ import { showAccount, showPay } from "./account.js";
 import { get, loaded, Problem, Unreachable } from "./api.js";
 import { showBlock, showPool, showTransaction } from "./block.js";
 import { show as showChain } from "./chain.js";
-import { fill, h, setText, throttled } from "./dom.js";
+import { fill, h, setText, throttled, update } from "./dom.js";
 import { watchFollowed } from "./follow.js";
-import { show as showForks } from "./forks.js";
 import { ago, count, plural, zone } from "./format.js";
 import { watchHealth } from "./health.js";
 import { show as showHistory } from "./history.js";
@@ -17,14 +16,14 @@ import { show as showNetwork } from "./network.js";
 import { show as showPeers } from "./peers.js";
 import { showReceipt } from "./records.js";
 import { traits } from "./traits.js";
-import { errorMessage } from "./ui.js";
+import { copyable, errorMessage } from "./ui.js";
 
 /** @typedef {{live: Live, params: import("./api.js").Params}} App */
 /** @typedef {(app: App, main: HTMLElement, args: string[], signal: AbortSignal) => Promise<void>} View */
 
 /** @type {View} */
 async function showOverview(app, ...rest) {
-  const show = traits.byTurns ? (await loaded(app.live, import("./ledger.js"))).show : showNetwork;
+  const show = traits.byTurns || traits.ended ? (await loaded(app.live, import("./ledger.js"))).show : showNetwork;
   return show(app, ...rest);
 }
 
@@ -50,7 +49,10 @@ const VIEWS = {
     title: "Search", tab: "chain",
     show: async (app, main, args) => (await loaded(app.live, import("./search.js"))).show(main, args[0] ?? ""),
   },
-  forks: { title: "Forks", tab: "forks", show: showForks },
+  forks: {
+    title: "Forks", tab: "forks",
+    show: async (app, ...rest) => (await loaded(app.live, import("./forks.js"))).show(app, ...rest),
+  },
   peers: { title: "Peers", tab: "peers", show: showPeers },
   records: {
     title: "Records", tab: "records",
@@ -181,6 +183,16 @@ function watchSearch(live) {
   });
 }
 
+/**
+ * Shows the genesis hash below every view, because whoever checks a proof asks a member for it.
+ * @param {Live} live
+ */
+function watchGenesis(live) {
+  const draw = () => update(byID("genesis"), live.status && ["Genesis hash ", copyable(live.status.genesis)]);
+  draw();
+  live.addEventListener("status", draw);
+}
+
 function watchExplain() {
   const box = /** @type {HTMLInputElement} */ (byID("explain"));
   box.checked = localStorage.getItem("lp2pnode.terse") === null;
@@ -211,12 +223,14 @@ async function start() {
   traits.byTurns = params.consensus !== "pow";
   traits.organisations = params.organisations !== undefined;
   traits.coins = params.reward > 0 || params.consensus === "stake" || Object.values(params.allocations).some((n) => n > 0);
-  if (traits.coins) document.querySelector("header nav")?.append(h("a", { href: "#/pay", "data-tab": "pay" }, "Pay"));
+  traits.ended = Boolean(live.status?.ended);
+  if (traits.coins && !traits.ended) document.querySelector("header nav")?.append(h("a", { href: "#/pay", "data-tab": "pay" }, "Pay"));
   if (traits.organisations) {
     const records = /** @type {Element} */ (document.querySelector('header [data-tab="records"]'));
     records.parentElement?.prepend(records, h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
   }
-  if (traits.byTurns) {
+  if (traits.byTurns || traits.ended) {
+    document.querySelector('header [data-tab="forks"]')?.remove(); // the view Chain has a link
     const overview = /** @type {Element} */ (document.querySelector('header [data-tab="network"]'));
     VIEWS.network.title = "Ledger";
     setText(overview, VIEWS.network.title);
@@ -229,6 +243,8 @@ async function start() {
   watchFollowed(live, byID("notice"));
   if (!traits.byTurns) watchReorgs(live); // a busy ledger often replaces blocks in the moment before they are final
   watchHealth(byID("health"), live);
+  watchGenesis(live);
+  live.addEventListener("status", () => { if (Boolean(live.status?.ended) !== traits.ended) location.reload(); });
   live.addEventListener("reset", () => location.reload());
   window.addEventListener("hashchange", () => route(app));
   live.open();

@@ -18,6 +18,7 @@ const STATES = {
   missing: { label: "missing", tone: "wrong" },
   silent: { label: "does not vote", tone: "wrong" },
   equivocated: { label: "has equivocated", tone: "wrong" },
+  keyless: { label: "", tone: "" }, // it has no row
 };
 
 const ADMISSIONS = { admitted: "may record", proposed: "awaits votes", removed: "removed" };
@@ -38,7 +39,8 @@ export function membersOf(validators, register) {
   }
   const members = [...organisations.values()];
   const isFounder = (/** @type {ValidatorState} */ node) => Number(Boolean(node.validator.organisation));
-  for (const node of [...validators].sort((a, b) => isFounder(b) - isFounder(a))) { // anybody can bear any name
+  const real = validators.filter(({ state }) => state !== "keyless");
+  for (const node of real.sort((a, b) => isFounder(b) - isFounder(a))) { // anybody can bear any name
     const name = nameOf(node.validator);
     const member = organisations.get(name);
     if (member && !member.node) member.node = node;
@@ -64,6 +66,15 @@ function nameCell({ name, admission, node }) {
     admission ? organisationLink(name) : h("b", { title: v?.address }, name),
     v?.own && [" ", h("span", { class: "tag" }, "this node")],
     v && !admission && name !== short(v.address) && h("small", {}, short(v.address)));
+}
+
+/**
+ * Returns only the names, which is all that matters on a ledger that has ended.
+ * @param {Member[]} members
+ */
+export function memberNames(members) {
+  const admitted = members.filter(({ admission }) => admission !== "proposed");
+  return h("ul", { class: "plain" }, admitted.map((member) => h("li", {}, nameCell(member))));
 }
 
 /**

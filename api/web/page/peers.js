@@ -7,7 +7,7 @@ import { ago, count, duration, isLoopback, nodeName, plural, short } from "./for
 import { howToBeInvited } from "./join.js";
 import { ifMined, traits } from "./traits.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
-import { nameOf } from "./validators.js";
+import { END, nameOf } from "./validators.js";
 
 /** @typedef {import("./api.js").Peer} Peer */
 /** @typedef {import("./api.js").Validators} Validators */
@@ -48,7 +48,7 @@ function validatorSection(all) {
       h("a", { href: "#/block/" + all.final.hash }, count(all.final.height)),
       ` is final. The validators decide on the next one, in round ${count(all.round + 1)}.`),
     table("Validators", ["Validator", "Connected", "Power", "State"],
-      all.validators.map((v) => [
+      all.validators.filter((v) => v.address !== END).map((v) => [
         h("span", {}, h("b", {}, (v.organisation || v.name) && nameOf(v)), " ", accountLink(v.address, v.own ? v.address : "")),
         v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
         `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
@@ -77,7 +77,7 @@ export async function show(app, main, _args, signal) {
     /** @type {[Peer[], Validators | null, import("./discovery.js").Discovery]} */
     const [all, validators, discovery] = await Promise.all([
       get("/v1/peers", signal),
-      live.status?.final ? get("/v1/validators", signal) : null,
+      live.status?.final && !traits.ended ? get("/v1/validators", signal) : null,
       get("/v1/discovery", signal),
     ]);
     const isOpen = !live.status?.members_only;
@@ -91,9 +91,9 @@ export async function show(app, main, _args, signal) {
         connected.length === 0
           ? h("p", { class: "quiet" },
             "No peer is connected.",
-            isOpen && discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
+            traits.ended ? " A ledger that has ended needs none." : isOpen && discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
           : connectedTable(connected, expected)),
-      missingSection(discovery), droppedSection(all),
+      !traits.ended && missingSection(discovery), droppedSection(all),
       section("Disconnected peers", "Peers that disconnected or were refused, and why.",
         others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
       interfaceSection(discovery),

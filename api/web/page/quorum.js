@@ -2,16 +2,9 @@
 
 import { h, s } from "./dom.js";
 import { count } from "./format.js";
-import { nameOf } from "./validators.js";
+import { isQuorum, nameOf, namesOf, powerOf } from "./validators.js";
 
 /** @typedef {import("./validators.js").ValidatorState} ValidatorState */
-
-const NAMED = 4; // validators that a sentence names at most
-
-/** @param {ValidatorState[]} list */
-function powerOf(list) {
-  return list.reduce((sum, { validator }) => sum + validator.power, 0);
-}
 
 /**
  * Returns how many of the working validators may fail, whichever they are, so that the others keep more than two thirds
@@ -19,32 +12,29 @@ function powerOf(list) {
  * @param {ValidatorState[]} all
  */
 function marginOf(all) {
-  const total = powerOf(all);
   const working = all.filter(({ state }) => state === "working").sort((a, b) => b.validator.power - a.validator.power);
-  const isQuorum = (/** @type {number} */ power) => 3 * power > 2 * total;
   let mayFail = -1;
-  while (isQuorum(powerOf(working.slice(mayFail + 1)))) mayFail++;
-  const needed = working.filter(({ validator }) => !isQuorum(powerOf(working) - validator.power));
+  while (isQuorum(powerOf(working.slice(mayFail + 1)), all)) mayFail++;
+  const needed = working.filter(({ validator }) => !isQuorum(powerOf(working) - validator.power, all));
   return { mayFail, working, needed };
 }
 
 /**
- * Returns the margin in a sentence, and the class that colours it.
+ * Returns the margin in a sentence, and the class that colours it. Only impact.js says whether recording is paused.
  * @param {ValidatorState[]} all @param {{conflict?: string, cutOff?: string}} node what the node says about itself
  */
 export function describeMargin(all, { conflict, cutOff }) {
   const { mayFail, working, needed } = marginOf(all);
-  const tone = working.length < all.length ? "busy" : "good";
+  const tone = all.every(({ state }) => state === "working" || state === "keyless") ? "good" : "busy";
   if (conflict) return { tone: "wrong", words: "Nothing becomes final any more." };
-  if (cutOff) return { tone: "wrong", words: "This node is cut off from its network." };
-  if (mayFail < 0) return { tone: "wrong", words: "Too few validators work, so no record becomes final." };
+  if (cutOff) return { tone: "wrong", words: "This node reaches too few of the others." };
+  if (mayFail < 0) return { tone: "wrong", words: "Too few of them are at work for a quorum." };
   // A validator counts as working for a while after it has stopped, so the margin may be spent already.
   const unseen = working.find(({ validator }) => !validator.connected && !validator.own);
   if (mayFail > 0 && unseen) return { tone: "busy", words: `${count(mayFail)} may fail without stopping the ledger, but ${nameOf(unseen.validator)} is not connected.` };
   if (mayFail > 0) return { tone, words: `${count(mayFail)} ${tone === "good" ? "of them" : "more"} may fail without stopping the ledger.` };
-  const namesHelp = needed.length < working.length && needed.length <= NAMED;
-  if (namesHelp) return { tone, words: `The ledger stops if ${needed.map((n) => nameOf(n.validator)).sort().join(" or ")} fails.` };
-  return { tone, words: `${tone === "good" ? "None" : "No more"} may fail, or the ledger stops.` };
+  if (needed.length < working.length) return { tone, words: `The ledger depends on ${namesOf(needed)}.` };
+  return { tone, words: `They are a quorum, but ${tone === "good" ? "none" : "no more"} may fail.` };
 }
 
 /**

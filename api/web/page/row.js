@@ -37,6 +37,7 @@ export class Row {
     this.about = h("span", { class: "quiet" }, about);
     this.close = actionButton("small close", "Cancel", () => this.cancel());
     this.words = h("p", { class: "said", role: "status" });
+    this.delay = h("p", { class: "delay", role: "status" }); // takes the place of words while the row is sending
     this.bar = /** @type {HTMLProgressElement} */ (h("progress", { "aria-label": "Progress of " + name }));
     this.amount = h("span", { class: "quiet", "aria-hidden": "true" });
     this.meter = h("p", { class: "meter" }, this.bar, this.amount);
@@ -46,7 +47,7 @@ export class Row {
     this.verdicts = h("div", { class: "verdicts" });
     this.element = h("li", { class: "item", tabindex: "-1", "aria-label": name },
       h("div", { class: "head" }, h("h2", {}, name), this.about, this.close),
-      this.verdicts, h("div", { class: "body" }, this.words, this.meter, this.notes, this.actions, this.more));
+      this.verdicts, h("div", { class: "body" }, this.delay, this.words, this.meter, this.notes, this.actions, this.more));
     this.say("working", "Waiting…");
   }
 

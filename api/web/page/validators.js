@@ -1,19 +1,43 @@
 // The name and the state of each validator.
 
-import { short } from "./format.js";
+import { count, short } from "./format.js";
 
 /**
  * @typedef {import("./api.js").Validator} Validator
- * @typedef {"working" | "away" | "missing" | "silent" | "equivocated"} State
+ * @typedef {"working" | "away" | "missing" | "silent" | "equivocated" | "keyless"} State
  * @typedef {{validator: Validator, state: State}} ValidatorState
  */
 
 // The node calls a validator missing only after a minute. Until then, one that has left is "away".
 const AWAY_MS = 10_000;
+const NAMED = 4; // validators that a sentence names at most
+
+/** Validators end a ledger by electing this address, which has no key. Its power counts, but it is nobody's node. */
+export const END = "12D3KooWEHwGKDukSwWGA1ZkoDERY257S3UEqfNE87mGTjuxXnDd";
 
 /** @param {Validator} v */
 export function nameOf(v) {
   return v.organisation || v.name || short(v.address);
+}
+
+/**
+ * Returns the names of some validators for a sentence, such as "east, south and west".
+ * @param {ValidatorState[]} list
+ */
+export function namesOf(list) {
+  const names = list.map(({ validator: v }) => (v.organisation || v.name ? "" : "validator ") + nameOf(v)).sort();
+  const last = names.length > NAMED ? `${count(names.splice(NAMED - 1).length)} others` : names.pop() ?? "";
+  return names.length === 0 ? last : `${names.join(", ")} and ${last}`;
+}
+
+/** @param {ValidatorState[]} list */
+export function powerOf(list) {
+  return list.reduce((sum, { validator }) => sum + validator.power, 0);
+}
+
+/** @param {number} power @param {ValidatorState[]} all */
+export function isQuorum(power, all) {
+  return 3 * power > 2 * powerOf(all);
 }
 
 /** @param {Validator} v */
@@ -32,6 +56,7 @@ export function statesOf(all) {
   const newest = Math.max(...all.validators.map(lastVote));
   /** @type {(v: Validator) => State} */
   const stateOf = (v) => {
+    if (v.address === END) return "keyless";
     if (v.contradicts) return "equivocated";
     if (v.missing) return "missing";
     if (v.own && all.silent) return "silent";

@@ -35,8 +35,11 @@ export class WriterPanel {
     this.ofKey.abort();
     this.ofKey = new AbortController();
     const key = this.key = storedKey();
-    this.allow(key !== null && !traits.organisations);
-    if (key === null) {
+    this.allow(key !== null && !traits.organisations && !traits.ended);
+    if (traits.ended) { // the key can still be exported
+      this.element.className = "ready";
+      fill(this.element, key && this.keyInfo(key));
+    } else if (key === null) {
       fill(this.element, h("h2", {}, "Do you want to record?"), keyForm(() => this.draw(), traits.organisations
         ? "Everybody here can check documents. To record them, you create a key, and your organisation admits it once." : undefined));
     } else {

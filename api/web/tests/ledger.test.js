@@ -25,18 +25,18 @@ const MISSING = { missing: "it has left", connected: false };
 
 test("the margin counts power, and assumes that the strongest validators fail", () => {
   for (const [all, tone, words] of [
-    [validators({}), "good", "None may fail, or the ledger stops."],
-    [validators({}, {}, {}), "good", "None may fail, or the ledger stops."],
+    [validators({}), "good", "They are a quorum, but none may fail."],
+    [validators({}, {}, {}), "good", "They are a quorum, but none may fail."],
     [validators({}, {}, {}, {}), "good", "1 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}), "good", "1 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, {}), "good", "2 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, MISSING), "busy", "1 more may fail without stopping the ledger."],
     [validators({}, {}, {}, { connected: false }), "busy", "1 may fail without stopping the ledger, but d is not connected."],
-    [validators({}, {}, {}, MISSING), "busy", "No more may fail, or the ledger stops."],
-    [validators({}, {}, {}, { contradicts: true }), "busy", "No more may fail, or the ledger stops."],
-    [validators({}, {}, MISSING, MISSING), "wrong", "Too few validators work, so no record becomes final."],
-    [validators(MISSING), "wrong", "Too few validators work, so no record becomes final."],
-    [validators({}, { power: 4 }, { power: 4 }, {}), "good", "The ledger stops if b or c fails."],
+    [validators({}, {}, {}, MISSING), "busy", "They are a quorum, but no more may fail."],
+    [validators({}, {}, {}, { contradicts: true }), "busy", "They are a quorum, but no more may fail."],
+    [validators({}, {}, MISSING, MISSING), "wrong", "Too few of them are at work for a quorum."],
+    [validators(MISSING), "wrong", "Too few of them are at work for a quorum."],
+    [validators({}, { power: 4 }, { power: 4 }, {}), "good", "The ledger depends on b and c."],
   ]) {
     assert.deepEqual(describeMargin(statesOf(all), {}), { tone, words });
   }
