@@ -45,6 +45,9 @@ type Row struct {
 	Effects Effect
 	Meaning string // for the manual
 
+	// EnforcedElsewhere has further effects, which a part of the node enforces by itself. Only the manual reads them.
+	EnforcedElsewhere Effect
+
 	UntilEnd bool // the cause is only about future blocks, so it never holds on an ended ledger
 
 	// Fix is the advice for a cause that is reported with the sentence of its probe. It is empty if package health

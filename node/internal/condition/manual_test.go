@@ -19,7 +19,8 @@ var effectNames = []string{"no blocks", "no votes", "no records", "no answers", 
 func effectsOf(code string) string {
 	var names []string
 	for bit, name := range effectNames {
-		if slices.ContainsFunc(table[:], func(r Row) bool { return r.Code == code && r.Effects&(1<<bit) != 0 }) {
+		hasEffect := func(r Row) bool { return r.Code == code && (r.Effects|r.EnforcedElsewhere)&(1<<bit) != 0 }
+		if slices.ContainsFunc(table[:], hasEffect) {
 			names = append(names, name)
 		}
 	}
@@ -68,6 +69,16 @@ func TestManualHasTheTable(t *testing.T) {
 	}
 	if err != nil || NotSynced != 1<<(len(effectNames)-1) {
 		t.Fatal("cannot write the page, or an effect has no name:", err)
+	}
+}
+
+func TestManualNamesEffectsThatAreEnforcedElsewhere(t *testing.T) {
+	for code, want := range map[string]string{
+		"writes_paused": "no votes, no records", "conflict": "no votes", "store_refetching": "no votes",
+	} {
+		if got := effectsOf(code); !strings.Contains(got, want) {
+			t.Errorf("%s: want %q among its effects, got %q", code, want, got)
+		}
 	}
 }
 

@@ -77,14 +77,14 @@ const (
 var table = [count]Row{
 	// The ledger itself refuses transactions then, with an error that clients take as final.
 	Ended: {
-		Code: ending.Code, Check: "tip", Report: State, Effects: NoBlocks | NoVotes,
+		Code: ending.Code, Check: "tip", Report: State, Effects: NoBlocks | NoVotes, EnforcedElsewhere: NoTransactions,
 		Meaning: "The validators have ended the ledger, and the node serves it as an archive.",
 	},
 	// The ledger itself refuses blocks and transactions then, and the finalizer casts no votes that it cannot store.
 	WritesPaused: {
 		Code: "writes_paused", Check: "disk", Report: Readiness, Effects: NoBlocks | Behind, BehindWhy: "it stores no new blocks",
-		UntilEnd: true,
-		Meaning:  "The disk is full, so the node stores nothing.",
+		EnforcedElsewhere: NoVotes | NoTransactions, UntilEnd: true,
+		Meaning: "The disk is full, so the node stores nothing.",
 	},
 	SignerFails: {
 		Code: "signer_failing", Check: "signer", Report: Readiness, Effects: NoVotes,
@@ -102,7 +102,7 @@ var table = [count]Row{
 	// The finalizer does not vote then, because it waits for the last final block of the damaged store.
 	Refetching: {
 		Code: "store_refetching", Check: "store", Report: Readiness, BehindCode: "catching_up",
-		Effects: NoBlocks | NoTransactions | NoAnswers | Incomplete | Behind | NotSynced,
+		Effects: NoBlocks | NoTransactions | NoAnswers | Incomplete | Behind | NotSynced, EnforcedElsewhere: NoVotes,
 		Meaning: "The store was [damaged](backups.md#damage-and-repair), and the node fetches the chain again.",
 	},
 	// Backups and exports go on, because they are the way to save the blocks.
@@ -144,7 +144,7 @@ var table = [count]Row{
 	},
 	// Blocks and backups go on, because a recovery starts from what the nodes have. The finalizer itself stops voting.
 	Conflict: {
-		Code: "conflict", Check: "finality", Report: Readiness, Effects: Behind | NotSynced,
+		Code: "conflict", Check: "finality", Report: Readiness, Effects: Behind | NotSynced, EnforcedElsewhere: NoVotes,
 		BehindWhy: "validators have made two different blocks final",
 		Meaning:   "[Finalized blocks conflict](recovery.md#if-finalized-blocks-conflict).",
 	},
