@@ -139,7 +139,7 @@ data directory.`,
 	move := cmd.Flags().Bool("move", false, "Like --quick, but take the chain out of BACKUP instead of copying it.")
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
 	c.withDataDir(cmd, func(ctx context.Context, args []string) error {
-		if err := c.options.location.errChange; err != nil {
+		if err := c.options.location.checkChange(); err != nil {
 			return err
 		}
 		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again

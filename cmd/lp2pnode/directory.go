@@ -57,7 +57,8 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 			return errOptions
 		}
 		ctx := cmd.Context()
-		if o.isFlag("api") || !o.given("data-dir") && o.values["api"].text != "off" {
+		mayHaveNode := !o.given("data-dir") && o.values["api"].text != "off" && !o.location.hasNoNode()
+		if o.isFlag("api") || mayHaveNode {
 			api, err := o.clientOfOneNode()
 			if err != nil {
 				return err
@@ -119,7 +120,7 @@ func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, arg
 
 // editDirectory opens the data directory for writing, calls edit, and closes it. No node may use it.
 func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error) error {
-	if err := c.settings.location.errChange; err != nil {
+	if err := c.settings.location.checkChange(); err != nil {
 		return err
 	}
 	o, err := c.settings.chainOptions()

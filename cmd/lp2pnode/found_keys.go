@@ -115,7 +115,7 @@ func (k *firstKeys) openWithSecret(ctx context.Context, entry keys.Entry) (signi
 
 // awaitFirstWriter waits while the node of the data directory has yet to get a key admitted.
 func (s *sender) awaitFirstWriter(ctx context.Context, key chain.Address) error {
-	dir := cmp.Or(s.keys.options.location.nodeDir, s.keys.options.node.DataDir)
+	dir := cmp.Or(s.keys.options.location.NodeKeys, s.keys.options.node.DataDir)
 	slow := time.AfterFunc(silentFor, func() {
 		s.keys.progress("").note("waiting for the final block that admits this key; lp2pnode status says what the node waits for (a new organisation first needs lp2pnode approve of the validators)")
 	})

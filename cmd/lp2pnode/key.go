@@ -118,7 +118,7 @@ func newKeyNew(k *keyring) *cobra.Command {
 				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", k.reference(e), k.nodeFlags())
 			default:
 				command := "lp2pnode --miner-address " + string(e.Address)
-				if dir := k.options.node.DataDir; !userdir.Same(dir, k.env.dataDir()) {
+				if dir := k.options.node.DataDir; !userdir.Same(dir, k.env.plainDir()) {
 					command += " --data-dir " + shellQuote(dir)
 				}
 				out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    %s\n", command)
@@ -142,7 +142,7 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	if !e.Encrypted {
 		advice, flags = "Everybody who can read the file can use the key.", " --no-passphrase"
 	}
-	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.nodeDir != "" {
+	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.NodeKeys != "" {
 		flags += " --data-dir " + shellQuote(dataDirOf(e))
 	}
 	reference := k.reference(e)

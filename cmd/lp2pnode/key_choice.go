@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -26,28 +27,24 @@ func hasKeys(dataDir string) bool {
 // dataDirOf returns the data directory that has a key.
 func dataDirOf(entry keys.Entry) string { return filepath.Dir(filepath.Dir(entry.File)) }
 
-// usualDir returns the data directory that the user has named, or else the default one. Its keys come
-// first, whichever node runs.
-func (k *keyring) usualDir() string {
-	followsNode := k.options.location.dir.text != "" && !k.options.given("data-dir")
-	if followsNode {
-		return k.env.dataDir()
-	}
-	return k.options.node.DataDir
-}
+// usualDir returns the data directory whose keys come first.
+func (k *keyring) usualDir() string { return cmp.Or(k.options.location.Keys, k.options.node.DataDir) }
 
 // store returns the keys to which a new key is added, which are those of the chain that the command has named.
 func (k *keyring) store() *keys.Store {
-	if dir := k.options.location.nodeDir; dir != "" {
+	if dir := k.options.location.NodeKeys; dir != "" {
 		return keysIn(dir)
 	}
 	return keysIn(k.usualDir())
 }
 
-// stores returns all places in which choose looks.
+// stores returns the places whose keys are listed. Spare keys are among them only if there are no others.
 func (k *keyring) stores() []*keys.Store {
 	stores := []*keys.Store{keysIn(k.usualDir())}
-	if dir := k.options.location.nodeDir; dir != "" {
+	if dir := k.options.location.NodeKeys; dir != "" {
+		stores = append(stores, keysIn(dir))
+	}
+	if dir := k.options.location.SpareKeys; dir != "" && len(stores) == 1 && !hasKeys(k.usualDir()) {
 		stores = append(stores, keysIn(dir))
 	}
 	return stores
@@ -82,6 +79,10 @@ func (k *keyring) find(address chain.Address) (_ keys.Entry, found bool) {
 			return e, true
 		}
 	}
+	if dir := k.options.location.SpareKeys; dir != "" {
+		entry, err := keysIn(dir).Get(string(address))
+		return entry, err == nil
+	}
 	return keys.Entry{}, false
 }
 
@@ -109,8 +110,8 @@ func (k *keyring) checkUnique(name string) error {
 // chooseApplicant is choose for a key that the chain has yet to admit, which choose would pass over.
 func (k *keyring) chooseApplicant(id string) (keys.Entry, error) {
 	l := k.options.location
-	if l.nodeDir != "" {
-		if entry, err := k.chooseIn(keysIn(l.nodeDir), id); err == nil && !l.admits(entry.Address) {
+	if l.NodeKeys != "" {
+		if entry, err := k.chooseIn(keysIn(l.NodeKeys), id); err == nil && !l.admits(entry.Address) {
 			return entry, nil
 		}
 		if entry, err := k.chooseIn(keysIn(k.usualDir()), id); !isMissingKey(err) {
@@ -118,28 +119,56 @@ func (k *keyring) chooseApplicant(id string) (keys.Entry, error) {
 		}
 	}
 	entry, err := k.choose(id)
-	if err == nil && len(l.skipped) > 0 {
-		fmt.Fprintf(k.err, "Using key %s from %s, unless you pass %s.\n", entry.Name, printable(k.usualDir()), dataDirChoices(l.skipped))
+	if err == nil && len(l.Skipped) > 0 {
+		fmt.Fprintf(k.err, "Using key %s from %s, %s\n", entry.Name, printable(k.usualDir()), unlessChosen(l.Skipped))
 	}
 	return entry, err
 }
 
 // choose returns the key with a name or address. For "" it returns the only key, or the one named
-// default. If the usual directory has no such key that the chain admits, choose takes that of the
-// user's running node, and says so.
+// default. If that key is missing, choose takes a spare one, and says so.
 func (k *keyring) choose(id string) (keys.Entry, error) {
+	l := k.options.location
+	if err := l.checkChoice(); err != nil {
+		return keys.Entry{}, err
+	}
+	entry, err := k.chooseAdmitted(id)
+	if !isMissingKey(err) || l.SpareKeys == "" {
+		return entry, err
+	}
+	spare, errSpare := k.chooseIn(keysIn(l.SpareKeys), id)
+	if isMissingKey(errSpare) {
+		return entry, err
+	}
+	if errSpare == nil {
+		k.sayOnce(spare, l.SpareKeys)
+	}
+	return spare, errSpare
+}
+
+// sayOnce says where a key comes from.
+func (k *keyring) sayOnce(key keys.Entry, place string) {
+	if !slices.Contains(k.named, key.File) {
+		k.named = append(k.named, key.File)
+		fmt.Fprintf(k.err, "Using key %s from %s.\n", key.Name, printable(place))
+	}
+}
+
+// chooseAdmitted is choose without spare keys. If the usual directory has no such key that the chain admits,
+// it takes that of the user's running node, and says so.
+func (k *keyring) chooseAdmitted(id string) (keys.Entry, error) {
 	if k.usualDir() == "" {
 		return keys.Entry{}, usagef("there is no home directory for the keys: pass --data-dir")
 	}
 	l, usual := k.options.location, keysIn(k.usualDir())
 	entry, err := k.chooseIn(usual, id)
-	if l.nodeDir == "" {
+	if l.NodeKeys == "" {
 		return entry, err
 	}
 	admitted := func(e keys.Entry) bool { return l.admits(e.Address) }
 	switch {
 	case errors.Is(err, errSeveralKeys):
-		_, noDefault := keysIn(l.nodeDir).Get(defaultKey)
+		_, noDefault := keysIn(l.NodeKeys).Get(defaultKey)
 		if entries, _ := usual.List(); noDefault != nil && slices.ContainsFunc(entries, admitted) {
 			return entry, err
 		}
@@ -147,13 +176,12 @@ func (k *keyring) choose(id string) (keys.Entry, error) {
 	case err != nil, admitted(entry):
 		return entry, err
 	}
-	ofNode, errOfNode := k.chooseIn(keysIn(l.nodeDir), id)
+	ofNode, errOfNode := k.chooseIn(keysIn(l.NodeKeys), id)
 	if isMissingKey(errOfNode) && err == nil {
 		return entry, nil // the node says why this key may not write
 	}
-	if errOfNode == nil && !slices.Contains(k.named, ofNode.File) {
-		k.named = append(k.named, ofNode.File)
-		fmt.Fprintf(k.err, "Using key %s from the directory of the running node, %s.\n", ofNode.Name, printable(l.nodeDir))
+	if errOfNode == nil {
+		k.sayOnce(ofNode, "the directory of the running node, "+l.NodeKeys)
 	}
 	return ofNode, errOfNode
 }

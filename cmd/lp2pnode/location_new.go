@@ -18,9 +18,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// checkNewDirectory refuses a data directory that the user has named, if it would be new and is probably
-// not what the user means.
+// checkNewDirectory refuses a data directory that the user has named or chosen, if it would be new and is
+// probably not what the user means.
 func (o *options) checkNewDirectory() error {
+	if err := o.location.checkChoice(); err != nil && o.location.purpose == toStart { // other commands may not need it
+		return err
+	}
 	setting, dir := o.values["data-dir"], o.node.DataDir
 	if !o.given("data-dir") || dir == "" || userdir.IsUsed(dir) {
 		return nil
@@ -29,12 +32,30 @@ func (o *options) checkNewDirectory() error {
 		return usagef("%s: %w", setting.at("data-dir"), err)
 	}
 	// Whoever types a flag sees the working directory, but a service manager or cron chooses it silently.
-	isImplicit := setting.source == fromEnvironment || setting.source == fromFile && !userdir.Same(".", o.configDir)
+	isImplicit := setting.source == fromFile && !userdir.Same(".", o.configDir)
 	if twin, found := o.findNamesake(); found && isImplicit && !exists(dir) {
 		return usagef("%s: the relative path %q leads to %s, which does not exist, but this machine has %s: write the absolute path of the directory that you mean",
-			setting.at("data-dir"), o.writtenDir, dir, twin)
+			setting.at("data-dir"), o.writtenDir, dir, chainAndDir(twin))
 	}
 	return nil
+}
+
+const missedNamesakeText = "the relative path in LP2P_DATA_DIR leads to a new data directory"
+
+// missedNamesake returns the chain that a relative LP2P_DATA_DIR reaches from another working directory, if it
+// reaches nothing from this one. That is only worth a warning, because a script may want a node in each.
+func (o *options) missedNamesake() *localChain {
+	if o.values["data-dir"].source != fromEnvironment || exists(o.node.DataDir) {
+		return nil
+	}
+	if twin, found := o.findNamesake(); found {
+		return &twin
+	}
+	return nil
+}
+
+func (l *location) namesakeFix() string {
+	return "if you mean " + chainAndDir(*l.namesake) + ", set the variable to that absolute path"
 }
 
 // checkLinks refuses a data directory whose disk is missing, before the node takes it for a new one.
@@ -59,7 +80,7 @@ func (o *options) findNamesake() (localChain, bool) {
 	}
 	suffix := filepath.Join(string(filepath.Separator), path) // which drops a leading ..
 	for _, one := range slices.Backward(o.env.localChains()) {
-		if strings.HasSuffix(one.dir, suffix) && (o.genesisFile == "" || one.genesis == genesisHash(o.node.Params)) {
+		if strings.HasSuffix(one.Dir, suffix) && (o.genesisFile == "" || one.Genesis == genesisHash(o.node.Params)) {
 			return one, true
 		}
 	}
@@ -73,7 +94,10 @@ func (o *options) warnOfNewTrial(log *slog.Logger) {
 	if !isNewTrial || !o.given("data-dir") || o.genesisFile != "" {
 		return
 	}
-	meant := slices.DeleteFunc(o.env.localChains(), localChain.isTrial)
+	if o.location.namesake != nil { // warnOfOtherDirectories names the cause
+		return
+	}
+	meant := slices.DeleteFunc(o.env.localChains(), func(one localChain) bool { return one.IsTrial })
 	if twin, found := o.findNamesake(); found {
 		meant = []localChain{twin}
 	}
@@ -114,12 +138,15 @@ func sayCreated(out io.Writer, dir, chainID string) {
 // rememberDirectory notes the data directory, so that later commands know of its chain. A home directory
 // that cannot be written only costs them that.
 func (o *options) rememberDirectory() {
-	if o.node.DataDir == "" {
-		return
+	if o.node.DataDir != "" {
+		o.env.remember(o.node.DataDir)
 	}
+}
+
+func (e environment) remember(dir string) {
 	var dirs []string
-	if !userdir.Same(o.node.DataDir, o.env.dataDir()) {
-		dirs = append(dirs, o.node.DataDir)
+	if !userdir.Same(dir, e.dataDir()) {
+		dirs = append(dirs, dir)
 	}
-	_ = userdir.Remember(userdir.ListFile(o.env.get), hasChain, dirs...)
+	_ = userdir.Remember(userdir.ListFile(e.get), hasChain, dirs...)
 }

@@ -3,16 +3,21 @@ package main
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -50,8 +55,10 @@ func (o *interruptingOutput) Write(text []byte) (int, error) {
 	return o.Builder.Write(text)
 }
 
-func TestNoCommandTakesTheTrialForAStoppedLedger(t *testing.T) {
-	d, _, ledger := newHomeWithAStoppedLedger(t)
+// runEveryCommand runs each command that can use a data directory without starting a node, and passes its
+// output to check. hasStopped means that the command has failed, or waits for a node.
+func (d *desk) runEveryCommand(check func(line, output string, hasStopped bool)) {
+	t := d.t
 	t.Chdir(d.dir)
 	if err := os.WriteFile("file", []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
@@ -69,7 +76,8 @@ func TestNoCommandTakesTheTrialForAStoppedLedger(t *testing.T) {
 	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "lp2pnode ")
 		needsReceipt := purposeOf(cmd) == toVerify || name == "receipt pack" // These take a chain only from a file or a node.
-		if cmd.Flags().Lookup("data-dir") == nil || purposeOf(cmd) == toStart || needsReceipt {
+		startsNode := purposeOf(cmd) == toStart || purposeOf(cmd) == toJoin
+		if cmd.Flags().Lookup("data-dir") == nil || startsNode || needsReceipt {
 			return
 		}
 		line := name + " " + arguments[name]
@@ -82,11 +90,127 @@ func TestNoCommandTakesTheTrialForAStoppedLedger(t *testing.T) {
 		defer interrupt()
 		out := &interruptingOutput{interrupt: interrupt}
 		status := run(ctx, strings.Fields(line), d.env, strings.NewReader(""), out, out)
-		hasStopped := status != exitSuccess || ctx.Err() != nil
-		if !hasStopped || !regexp.MustCompile(regexp.QuoteMeta(ledger)+`'? for chain union`).MatchString(out.String()) {
-			t.Errorf("%s: want a failure that names the ledger, got status %d\n%s", line, status, out)
+		check(line, out.String(), status != exitSuccess || ctx.Err() != nil)
+	})
+}
+
+// wantEveryCommandToAsk checks that no command goes on without the user's choice, and that each offers the ledger.
+func (d *desk) wantEveryCommandToAsk(ledger string) {
+	offer := regexp.MustCompile(regexp.QuoteMeta(ledger) + `'? for chain union`)
+	d.runEveryCommand(func(line, output string, hasStopped bool) {
+		if !hasStopped || !offer.MatchString(output) || !strings.Contains(output, "lp2pnode chain use") {
+			d.t.Errorf("%s: want a failure that names the ledger and the command that chooses, got\n%s", line, output)
 		}
 	})
+}
+
+// wantEveryCommandToIgnore checks that no command asks for a choice, or names or changes a directory. Some have to
+// show the key of the directory that they use instead.
+func (d *desk) wantEveryCommandToIgnore(ignored, used string) {
+	t := d.t
+	keyOf := func(dir string) string {
+		entry, err := keysIn(dir).Get("default")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(entry.Address)
+	}
+	forbidden := []string{ignored, keyOf(ignored), string(nodeAddressIn(ignored)), "chain " + describeChain(ignored).ID, "chain use"}
+	key := keyOf(used)
+	before := filesBelow(t, ignored)
+	shown := 0
+	d.runEveryCommand(func(line, output string, _ bool) {
+		for _, text := range forbidden {
+			if strings.Contains(output, text) {
+				t.Errorf("%s: want no word of %s, got\n%s", line, text, output)
+			}
+		}
+		if strings.Contains(output, key) {
+			shown++
+		}
+	})
+	if after := filesBelow(t, ignored); !maps.Equal(before, after) || shown == 0 {
+		t.Errorf("want the key of %s, and no change of %s, got it %d times, and the files %v", used, ignored, shown, slices.Sorted(maps.Keys(after)))
+	}
+}
+
+// filesBelow returns the content of each file below a directory.
+func filesBelow(t *testing.T, dir string) map[string]string {
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[path] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// markEnded leaves in a directory what the node of an ended ledger leaves there.
+func markEnded(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, ending.MarkerFile), ending.Block{Height: 9, Hash: chain.Hash{1}}.Marker(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestNoCommandTakesTheTrialForAStoppedLedger(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	d.wantEveryCommandToAsk(ledger)
+}
+
+func TestEveryCommandTakesTheChosenLedger(t *testing.T) {
+	d, usual, ledger := newHomeWithAStoppedLedger(t)
+	d.want("chain use union", exitSuccess, "^Your default is now chain union in ")
+	d.wantEveryCommandToIgnore(usual, ledger)
+}
+
+func TestNoCommandOffersAForgottenLedger(t *testing.T) {
+	d, usual, ledger := newHomeWithAStoppedLedger(t)
+	d.want("chain forget union", exitSuccess, "^Forgot ")
+	d.wantEveryCommandToIgnore(ledger, usual)
+}
+
+func TestNoCommandTakesAnEndedLedgerForItsSuccessor(t *testing.T) {
+	for _, name := range []string{"default", "chosen"} {
+		t.Run(name, func(t *testing.T) {
+			d, ended, ledger := newHomeWithAStoppedLedger(t)
+			if name == "chosen" {
+				ended = filepath.Join(d.dir, "earlier")
+				addKey(t, ended, "default", keys.Generate())
+			}
+			putChain(t, ended, "earlier")
+			if name == "chosen" {
+				d.want("chain use @earlier", exitSuccess, "chain earlier")
+			}
+			markEnded(t, ended)
+			d.wantEveryCommandToAsk(ledger)
+		})
+	}
+}
+
+func TestNoCommandReplacesAChosenDirectoryThatHasVanished(t *testing.T) {
+	d, usual, ledger := newHomeWithAStoppedLedger(t)
+	d.want("chain use union", exitSuccess, "chain union")
+	if err := os.Rename(ledger, ledger+".away"); err != nil {
+		t.Fatal(err)
+	}
+	before := filesBelow(t, usual)
+	d.runEveryCommand(func(line, output string, hasStopped bool) {
+		asksOnlyTheNamedNode := strings.Contains(output, "no node answers at")
+		if !hasStopped || !asksOnlyTheNamedNode && !strings.Contains(output, ledger+", has no chain any more") {
+			t.Errorf("%s: want a failure that names the directory, got\n%s", line, output)
+		}
+	})
+	d.want("run", exitUsage, "has no chain any more")
+	if exists(ledger) || !maps.Equal(before, filesBelow(t, usual)) {
+		t.Error("a command has created the chosen directory, or changed the default one")
+	}
 }
 
 func TestDefaultDirectoryWinsUnlessItHasOnlyTheTrial(t *testing.T) {
@@ -135,14 +259,26 @@ func TestRestoreNotesItsDirectory(t *testing.T) {
 	d.want("chain verify", exitUsage, "restored'? for chain union")
 }
 
-func TestRelativePathThatMissesAKnownNodeIsRefused(t *testing.T) {
+func TestRelativeVariableThatMissesAKnownNodeGetsAWarning(t *testing.T) {
 	d, _, ledger := newHomeWithAStoppedLedger(t)
 	t.Chdir(t.TempDir())
 	d.env = append(d.env, "LP2P_DATA_DIR=union")
-	d.want("validator address", exitUsage, "^lp2pnode: LP2P_DATA_DIR: the relative path .* has chain union in "+regexp.QuoteMeta(ledger))
+	d.want("validator address", exitSuccess, "^warning: the relative path in LP2P_DATA_DIR .* chain union in "+regexp.QuoteMeta(ledger)+".*\nCreated ")
+	d.want("validator address", exitSuccess, "^12D3KooW")
 	d.want("validator address --data-dir east", exitSuccess, "^Created the data directory .+east, which has no chain yet.\n12D3KooW")
 	t.Chdir(d.dir)
 	d.want("validator address", exitSuccess, "^12D3KooW")
+}
+
+func TestRelativePathOfAFileThatMissesAKnownNodeIsRefused(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	t.Chdir(t.TempDir())
+	file := filepath.Join(t.TempDir(), "node.toml")
+	if err := os.WriteFile(file, []byte(`data-dir = "union"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d.env = append(d.env, "LP2P_CONFIG="+file)
+	d.want("validator address", exitUsage, "data-dir: the relative path .* has chain union in "+regexp.QuoteMeta(ledger))
 }
 
 func TestAllocationToAnUnknownAddressGetsAWarning(t *testing.T) {
@@ -170,9 +306,7 @@ func TestInvitationIsNeverTakenForAHostName(t *testing.T) {
 
 func TestJoinFindsARememberedDirectoryOfItsChain(t *testing.T) {
 	d, _, ledger := newHomeWithAStoppedLedger(t)
-	c := &cli{env: d.env, settings: newSettings(d.env)}
-	c.locate(t.Context(), need{purpose: toStart, suffix: "new", isTarget: func(dir string) bool { return dir == ledger }})
-	if got := c.settings.location.dir.text; got != ledger {
+	if got := d.placeOf("union"); got != ledger {
 		t.Errorf("want %s, got %s", ledger, got)
 	}
 }

@@ -215,7 +215,7 @@ func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
 	d.want("status", exitFailure, "; start one with `lp2pnode`, or name another with --api\n$")
 
 	putChain(t, usual+"-union", "union")
-	d.want("status", exitFailure, "; start one with `lp2pnode` [(]add --data-dir .*lp2pnode-union'? for chain union[)], or name another with --api\n$")
+	d.want("status", exitFailure, "; start one with `lp2pnode` [(]add --data-dir .*lp2pnode-union'? for chain union, or .*chain use NAME[)], or name another with --api\n$")
 }
 
 func TestErrorAboutKeysNamesAStoppedChainThatHasSome(t *testing.T) {
@@ -229,7 +229,7 @@ func TestErrorAboutKeysNamesAStoppedChainThatHasSome(t *testing.T) {
 	d.want("record --text tea", exitUsage, "alice, miner [(]to sign, pass --key NAME[)]\n$")
 
 	addKey(t, usual+"-union", "clerk", keys.Generate())
-	advice := "; for the keys of another chain, pass --data-dir .*lp2pnode-union'? for chain union\n$"
+	advice := "; for the keys of another chain, make .*chain use NAME, or pass --data-dir .*lp2pnode-union'? for chain union\n$"
 	d.want("record --text tea", exitUsage, "alice, miner.*"+advice)
 	d.want("record --text tea --key clerk", exitFailure, advice)
 }
@@ -245,12 +245,22 @@ func TestGenesisHashSaysWhenItIsOfTheBuiltInChain(t *testing.T) {
 	}
 }
 
+// placeOf returns the directory in which join would put the chain with a name.
+func (d *desk) placeOf(id string) string {
+	c := &cli{env: d.env, settings: newSettings(d.env), options: new(options)}
+	if err := c.locateChain(d.t.Context(), id, func(dir string) bool { return describeChain(dir).ID == id }); err != nil {
+		d.t.Fatal(err)
+	}
+	return c.options.node.DataDir
+}
+
 func TestNewChainFindsItsDirectoryAgain(t *testing.T) {
-	usual := filepath.Join(t.TempDir(), "lp2pnode")
-	union := need{suffix: "union", isTarget: func(dir string) bool { return describeChain(dir).id == "union" }}
+	d := &desk{t: t, dir: t.TempDir()}
+	d.env = []string{"HOME=" + d.dir}
+	usual := environment(d.env).dataDir()
 	want := func(when, dir string) {
 		t.Helper()
-		if got := directoryForChain(usual, union); got != dir {
+		if got := d.placeOf("union"); got != dir {
 			t.Errorf("%s: want %s, got %s", when, dir, got)
 		}
 	}

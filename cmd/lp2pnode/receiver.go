@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
@@ -25,7 +23,7 @@ func unusedAddressText(address chain.Address) string {
 func (e environment) ownsAddress(address chain.Address, dirs ...string) bool {
 	dirs = append(dirs, e.dataDir(), e.setting("data-dir"))
 	for _, one := range e.localChains() {
-		dirs = append(dirs, one.dir)
+		dirs = append(dirs, one.Dir)
 	}
 	return slices.ContainsFunc(dirs, func(dir string) bool { return dir != "" && hasAddress(dir, address) })
 }
@@ -34,12 +32,7 @@ func hasAddress(dir string, address chain.Address) bool {
 	if _, err := keysIn(dir).Get(string(address)); err == nil {
 		return true
 	}
-	raw, err := readInput(filepath.Join(dir, "node.key"), nil, keys.MaxBytes)
-	if err != nil {
-		return false
-	}
-	key, err := nodekey.Decode(raw, nil)
-	return err == nil && key.Address() == address
+	return address != "" && nodeAddressIn(dir) == address
 }
 
 // setMinerAddress takes an address, or the name of a key in the data directory or the default one.
@@ -52,7 +45,7 @@ func (o *options) setMinerAddress(s string) error {
 		o.node.MinerAddress = address
 		return nil
 	}
-	for _, dir := range []string{o.node.DataDir, o.location.nodeDir, o.env.dataDir()} {
+	for _, dir := range []string{o.node.DataDir, o.location.NodeKeys, o.env.dataDir()} {
 		if dir == "" {
 			continue
 		}

@@ -43,16 +43,25 @@ func Remembered(file string, hasChain func(dir string) bool) []string {
 func IsListed(file, dir string) bool { return slices.Contains(readList(file), dir) }
 
 func readList(file string) []string {
-	if info, err := os.Stat(file); err != nil || !safefile.IsFile(info.Mode()) { // Opening a pipe would block.
-		return nil
+	text, _ := readText(file)
+	return parseList(text)
+}
+
+func readText(file string) (string, error) {
+	info, err := os.Stat(file)
+	if err != nil {
+		return "", err
+	}
+	if !safefile.IsFile(info.Mode()) { // Opening a pipe would block.
+		return "", errors.New("it is not a regular file")
 	}
 	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(file) })
 	if err != nil {
-		return nil
+		return "", err
 	}
 	defer f.Close()
-	text, _ := input.ReadAll(f, maxListBytes)
-	return parseList(string(text))
+	text, err := input.ReadAll(f, maxListBytes)
+	return string(text), err
 }
 
 func parseList(text string) (dirs []string) {
@@ -94,6 +103,11 @@ func Remember(file string, hasChain func(dir string) bool, dirs ...string) error
 		text = fmt.Appendln(text, dir)
 	}
 	return safefile.Replace(safefile.OS{}, file, text)
+}
+
+// Forget removes a directory from a ListFile, under whichever path the list has it.
+func Forget(file, dir string) error {
+	return Remember(file, func(listed string) bool { return !Same(listed, dir) })
 }
 
 func lockList(file string) (lock *safefile.Locked, err error) {
