@@ -18,9 +18,10 @@ import (
 func newChain(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "chain",
-		Short:   "Verify, export, import, roll back or end a chain, and make, submit or explain a block.",
-		Example: "  lp2pnode chain verify",
-	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainEnd(c),
+		Short:   "List, choose, verify, export, import, roll back or end a chain, and make or explain a block.",
+		Example: "  lp2pnode chain list\n  lp2pnode chain verify",
+	}, newChainList(c), newChainUse(c), newChainForget(c),
+		newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainEnd(c),
 		newChainMine(c), newChainSubmit(c), newChainExplain(c))
 }
 

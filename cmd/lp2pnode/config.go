@@ -221,8 +221,8 @@ func (s *settings) resolve() (map[string]value, error) {
 			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
 		}
 	}
-	if s.location.dir.text != "" {
-		values["data-dir"] = s.location.dir
+	if dir, replaces := s.location.dirSetting(); replaces {
+		values["data-dir"] = dir
 	}
 	replaceDeprecatedValues(values)
 	return values, nil

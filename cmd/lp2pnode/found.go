@@ -117,7 +117,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	administrator := f.String("administrator", "", "Use the administration key with this `ADDRESS`, which is kept on another machine, instead of creating keys.")
 	f.Uint64Var(&p.rules, "rules", chain.PairRules, "Found the ledger with this `VERSION` of the consensus rules. Pass 1 if nodes of earlier releases will join it.")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
-	return p.withResults(p.withSettings(p.keys.withPassphrase(withPurpose(cmd, toStart)), func(ctx context.Context, args []string) (err error) {
+	return p.withResults(p.withSettings(p.keys.withPassphrase(withPurpose(cmd, toJoin)), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {
 			if p.organisation, err = input.Organisation(*organisation); err != nil {
 				return usagef("--organisation: %w", err)
@@ -173,7 +173,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 	}
 	err := p.locateChain(ctx, chainID, func(dir string) bool {
 		s, _ := founding.Load(vfs.Default, dir) // loadFounding reports damage
-		return describeChain(dir).id == chainID || !hasChain(dir) && s != nil && ours(s)
+		return describeChain(dir).ID == chainID || !hasChain(dir) && s != nil && ours(s)
 	})
 	if err != nil {
 		return err

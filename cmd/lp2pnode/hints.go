@@ -102,7 +102,8 @@ func adviseOwner(err error) string {
 
 func adviseChains(err error) string {
 	stopped, _ := errors.AsType[noNodeError](err)
-	return fmt.Sprintf("start one with `lp2pnode` (add %s), or name another with --api", dataDirChoices(stopped.others))
+	return fmt.Sprintf("start one with `lp2pnode` (add %s, or first make that chain the default with %s), or name another with --api",
+		dataDirChoices(stopped.others), useCommand)
 }
 
 // exitStatusOf returns the exit status of a command that has failed with an error.

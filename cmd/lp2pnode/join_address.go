@@ -104,9 +104,10 @@ func (o *options) refuseSecondNode(found openchain.Found) error {
 		return nil
 	}
 	for _, one := range o.env.localChains() {
-		if one.genesis == genesis && checkUnlocked(one.dir) == nil {
-			return usagef("%s has chain %s, which this machine already has in %s: add --data-dir %s to start that node, or --data-dir %s for a second one",
-				found.Entry.Text, found.Params.ChainID, one.dir, shellQuote(one.dir), shellQuote(o.node.DataDir))
+		if one.Genesis == genesis && checkUnlocked(one.Dir) == nil {
+			return usagef("%s has chain %s, which this machine already has in %s: make that the default with %s, "+
+				"or add --data-dir %s to start that node, or --data-dir %s for a second one",
+				found.Entry.Text, found.Params.ChainID, one.Dir, useCommand, shellQuote(one.Dir), shellQuote(o.node.DataDir))
 		}
 	}
 	return nil
@@ -132,7 +133,7 @@ func (o *options) fetchChain(ctx context.Context, addresses []string, patience t
 	}
 	known := []chain.Params{o.node.Params}
 	for _, one := range o.env.localChains() {
-		params, _ := chainIn(one.dir)
+		params, _ := chainIn(one.Dir)
 		known = append(known, params)
 	}
 	return openchain.Fetch(ctx, entries, o.node.Agent, patience, known...)

@@ -82,6 +82,7 @@ func runNode(ctx context.Context, c *cli) error {
 		return o.openError(err)
 	}
 	o.rememberDirectory()
+	o.warnOfOtherDirectories(n, log.Logger)
 	hasAdoptedChain := o.genesisFile == "" && !o.ephemeral && !isTrial(genesisHash(o.node.Params))
 	if hasAdoptedChain { // as at each later start, so that the banner can name the file
 		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
@@ -252,7 +253,7 @@ func (o *options) tryPorts() error {
 // ignores other errors, since a machine may lack IPv6.
 func (o *options) checkPorts() error {
 	alternative := ", or --ephemeral"
-	if o.given("data-dir") || o.given("listen") || o.location.bringsChain { // that flag would be refused, or not help
+	if o.given("data-dir") || o.given("listen") || o.location.purpose == toJoin { // that flag would be refused, or not help
 		alternative = ""
 	}
 	addrs, chosen := o.node.Listen, true

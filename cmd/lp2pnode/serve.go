@@ -205,8 +205,8 @@ func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log
 		}
 		if !waited {
 			hint := "start it, or name another one with --api"
-			if others := s.options.location.skipped; len(others) > 0 {
-				hint += "; for the node and the keys of another chain, pass " + dataDirChoices(others)
+			if others := s.options.location.Skipped; len(others) > 0 {
+				hint += "; for the node and the keys of another chain, " + howToChoose(others)
 			}
 			log.Warn("waiting for the node", "error", err, "hint", hint)
 			startup.Report("waiting for the node")

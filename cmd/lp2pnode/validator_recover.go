@@ -171,7 +171,7 @@ func printRecovery(out *printer, f *recovery.File) {
 // adoptRecovery adopts a file in the data directory of a stopped node.
 func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) error {
 	o, err := c.settings.chainOptions()
-	if err := cmp.Or(err, c.settings.location.errChange); err != nil {
+	if err := cmp.Or(err, c.settings.location.checkChange()); err != nil {
 		return err
 	}
 	if o.node.Params.Validators == nil {
