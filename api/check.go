@@ -38,7 +38,7 @@ func (in *verifyInput) Resolve(ctx huma.Context) (errs []error) {
 			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is empty: give the value that you require, or leave the parameter out"})
 		}
 	}
-	for _, name := range []string{"file", "sha256", "complete", "exclude", "genesis", "policy"} {
+	for _, name := range []string{"file", "sha256", "complete", "exclude", "genesis", "predecessor", "policy"} {
 		if query.Has(name) {
 			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "this route cannot check that: use lp2pnode verify"})
 		}

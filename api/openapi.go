@@ -49,11 +49,14 @@ type handlers struct {
 	handovers    handoverSize
 	genesisBytes func() []byte // shared by all requests, because allocations can make them many
 	lookingUp    sync.Mutex    // held while the block of a refused transaction is read, for which its request has no memory
+
+	predecessorBytes func() []byte // shared like genesisBytes
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
-func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
+func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger, predecessors ...chain.Params) {
 	h := &handlers{node: n, log: log, routes: mux}
+	h.predecessorBytes = sync.OnceValue(func() []byte { return encodePredecessors(predecessors, n.Rules().Params) })
 	h.genesisBytes = sync.OnceValue(n.Rules().Params.Canonical)
 	h.submissions = newSubmissions(h.verifyAndSubmit)
 	r := &routes{humago.New(mux, humaConfig()), log, n, chainview.JoinRecoveries(adoptedRecoveries(n))}
@@ -67,6 +70,8 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 		independentOfChain, readsNoBlocks), h.discovery)
 	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain",
 		independentOfChain, readsNoBlocks), h.genesis)
+	add(r, operation("GET /v1/predecessors", "predecessors", "The genesis files of the earlier ledgers that the node's operator has named",
+		independentOfChain, readsNoBlocks), h.predecessors)
 	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending",
 		neededForExport, readsPage), h.blocks)
 	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch",

@@ -80,7 +80,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	want := []string{
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
-		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
+		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
@@ -296,6 +296,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"account", "/v1/accounts/me", nil, 422},
 		{"account", "/v1/accounts/12D3KooWcpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN", nil, 422}, // no key
 		{"history", "/v1/accounts/12D3KooWcpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN/history", nil, 422},
+		{"predecessors", "/v1/predecessors", nil, 200},
 		{"pool", "/v1/pool", nil, 200},
 		{"pool", "/v1/pool?limit=0&size=400", nil, 200},
 		{"events", "/v1/events", nil, 200}, // events_test.go tests the stream

@@ -214,7 +214,11 @@ func (d *driver) submitAfter(ctx context.Context, look step) error {
 	if err := look(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
-	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.postponeEarlier, d.raiseFees, d.warnOfRelease, d.resubmit, d.fillGap, d.submitNew)
+	steps := []step{d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.postponeEarlier, d.raiseFees, d.warnOfRelease, d.resubmit, d.fillGap, d.submitNew}
+	if d.status.Ended != nil {
+		steps = []step{d.prune, d.reuse, d.reuseSubjects, d.refuseLeftovers}
+	}
+	err := runSteps(ctx, steps...)
 	if safefile.InUse(err) {
 		return &codedError{err, CodeOutbox, true}
 	}
@@ -228,7 +232,7 @@ func (d *driver) isQuiet() bool {
 
 // hasSubmissions reports whether the node lacks an item, or a transaction before one.
 func (d *driver) hasSubmissions() bool {
-	return d.isGapDue() || slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) })
+	return d.hasLeftovers() || d.isGapDue() || slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) })
 }
 
 // step is a part of a round.

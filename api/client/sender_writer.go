@@ -23,8 +23,13 @@ func (e *RevokedError) Error() string { return fmt.Sprintf("%v: %v", ErrRevoked,
 func (e *RevokedError) Unwrap() []error { return []error{ErrRevoked, e.Why} }
 
 // CheckWriter returns nil if a key may write at the node's tip, as every key may on a chain without
-// organisations. If it may not, the error has a *chain.RuleError, and says how to get admitted.
+// organisations. If it may not, the error has a *chain.RuleError, and says how to get admitted. If the
+// ledger has ended, that error has [CodeLedgerEnded].
 func (c *Client) CheckWriter(ctx context.Context, key chain.Address) error {
+	return together(ctx, c.checkNotEnded, func(ctx context.Context) error { return c.checkAdmitted(ctx, key) })
+}
+
+func (c *Client) checkAdmitted(ctx context.Context, key chain.Address) error {
 	// This answer says whether the node is behind, which holds only for what is read after it.
 	all, err := c.Organisations(ctx)
 	p, refused := errors.AsType[*Problem](err)
@@ -49,11 +54,11 @@ func (d *driver) settleRevoked(ctx context.Context) error {
 	dropped := d.filter(func(it *item) bool {
 		return it.inFlight() && it.Transaction.Nonce >= d.account.NextNonce && it.want.To != chain.RegisterAddress
 	})
-	if d.account.Organisation == "" || len(dropped) == 0 {
+	if d.account.Organisation == "" || len(dropped) == 0 || d.status.Ended != nil {
 		d.revokedBy = 0
 		return nil
 	}
-	why := d.client.CheckWriter(ctx, d.from)
+	why := d.client.checkAdmitted(ctx, d.from)
 	if _, revoked := errors.AsType[*chain.RuleError](why); !revoked {
 		d.revokedBy = 0
 		return why
@@ -88,7 +93,7 @@ func (d *driver) refuseUnsigned(why error) {
 
 // markRevoked adds ErrRevoked to the refusal of a key that once wrote.
 func (d *driver) markRevoked(p *Problem) error {
-	if p.Rule == string(chain.RuleWriter) && d.account.Organisation != "" {
+	if p.Rule == string(chain.RuleWriter) && CodeOf(p) != CodeLedgerEnded && d.account.Organisation != "" {
 		return &RevokedError{p}
 	}
 	return p

@@ -147,6 +147,7 @@ func pauseOf(err error) time.Duration {
 // calls progress, if not nil, when the status may have changed. It returns a *DroppedError if the
 // transaction was replaced or has left the pool. It also waits for a transaction that the node
 // does not know yet. Once the node or its proxy has answered, the node may be away until ctx ends.
+// If the ledger has ended short of the goal, the error has [CodeLedgerEnded].
 func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint64, progress func(*TxStatus)) (last *TxStatus, err error) {
 	w := wait{client: c, report: func(error) bool { return false }}
 	w.step = func(ctx context.Context) (bool, error) {
@@ -158,7 +159,10 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 		if progress != nil {
 			progress(s)
 		}
-		return s.Confirmed(confirmations), s.dropped()
+		if s.Confirmed(confirmations) || s.dropped() != nil {
+			return s.Confirmed(confirmations), s.dropped()
+		}
+		return false, c.checkMayAdvance(ctx, s)
 	}
 	err = w.run(ctx)
 	return last, err
@@ -261,7 +265,7 @@ func (g *receiptGoal) step(ctx context.Context) (done bool, err error) {
 	r, err := fetch(ctx, s.ID)
 	switch p, _ := errors.AsType[*Problem](err); {
 	case p != nil && p.Status == http.StatusConflict: // too early, or after a reorg
-		return false, nil
+		return false, g.client.checkMayAdvance(ctx, s)
 	case p != nil && p.BehindCode != "" && s.Included != nil: // Another node behind the same address has answered.
 		return false, nil
 	case cannotMakeReceipt(err):

@@ -19,6 +19,8 @@ type Trusted struct {
 	From    uint64          `json:"from"`    // height of the first block of Hashes
 	Hashes  []byte          `json:"hashes"`  // of blocks in a row, 32 bytes each
 	At      string          `json:"at"`      // when the maker's node had these blocks
+
+	Predecessors []json.RawMessage `json:"predecessors,omitempty"` // parameters of earlier ledgers
 }
 
 // Checker returns an HTML file that verifies receipts without a node. Its policy allows only its own script

@@ -156,7 +156,8 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 		return nil, err
 	}
 	r.mayBeCut = r.Format() == Log
-	if c.Format = r.Format(); c.Genesis != nil && c.Format == Log {
+	c.Format = r.Format()
+	if c.Format == Log && (c.Genesis != nil || len(c.Predecessors) > 0) {
 		r.onReceipt = c.checkEarlierReceipts(r)
 	}
 	if name := comparableName(c.FileName); name != "" && c.Format == Archive {
@@ -195,7 +196,8 @@ func (c *comparison) checkEarlierReceipts(r *BatchReader) func(*chain.Receipt) e
 	var line uint64
 	return func(receipt *chain.Receipt) error {
 		if earlier != nil {
-			if v := Verify(earlier.Canonical(), Options{Genesis: c.Genesis, Recoveries: c.Recoveries}); v.Result == NotValid {
+			trusted := Options{Genesis: c.Genesis, Predecessors: c.Predecessors, Recoveries: c.Recoveries}
+			if v := Verify(earlier.Canonical(), trusted); v.Result == NotValid {
 				r.number, r.proved = line, Batch{} // so no line counts as intact
 				return errors.New(v.Summary)
 			}

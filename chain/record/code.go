@@ -17,6 +17,7 @@ const (
 	CodeReplaced      Code = "replaced"       // its issuer has replaced it
 	CodeLogForked     Code = "log_forked"     // the node has an earlier branch of the log
 	CodeLogGoesOn     Code = "log_goes_on"    // the node has a later batch of the log
+	CodePredecessor   Code = "predecessor"    // it is a record of one of Options.Predecessors
 	CodeLogRestarted  Code = "log_restarted"  // its recorder began again, because earlier lines were changed or lost
 	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
 
@@ -30,6 +31,7 @@ const (
 	CodeOtherName     Code = "other_name"     // the content is on record under another name, and you have demanded none
 	CodeNotCompared   Code = "not_compared"   // the record is of a file, an archive or a log, and none was compared
 	CodeNodeSilent    Code = "node_silent"    // the genesis file or a hash proves it, and the named node did not answer
+	CodeLedgerEnded   Code = "ledger_ended"   // its status is as of the end of the ledger, after which nobody can withdraw it
 )
 
 // The codes of NotValid.
@@ -83,13 +85,13 @@ var precedence = slices.Concat(
 		CodeNotWitnessed, CodeBadCheckpoint, CodeOrganisationUnproved, CodeSubjectUnproved, CodeStatusUnknown),
 	rank(NotProved, ofItems, CodeLogGrown, CodeNoReceiptYet),
 
-	rank(Valid, ofReceipt, CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn),
+	rank(Valid, ofReceipt, CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn, CodePredecessor),
 	rank(Valid, ofItems, CodeLogRestarted),
 	rank(Valid, ofReceipt, CodeStatusUnknown, CodeTimeUnconfirmed),
 	rank(Valid, ofItems, CodeErased),
 	rank(Valid, ofReceipt, CodeLineExtended),
 	rank(Valid, ofItems, CodeLineExtended, CodeExcluded, CodeLinksSkipped, CodeAmbiguousPath, CodeOtherName, CodeNotCompared),
-	rank(Valid, ofReceipt, CodeOtherName, CodeNotCompared, CodeNodeSilent),
+	rank(Valid, ofReceipt, CodeOtherName, CodeNotCompared, CodeNodeSilent, CodeLedgerEnded),
 )
 
 // refutations show that a receipt is no evidence at all. Only they end the checks.

@@ -76,6 +76,9 @@ type report struct {
 	certified bool         // the certificate of the last block is valid
 	untrusted []chain.Hash // recoveries with which it would be valid
 
+	predecessor *chain.Rules // the one of Predecessors that has taken the place of Genesis, or nil
+	hint        *Node        // whose Predecessor would prove the receipt, or nil
+
 	anchor       anchor
 	date         time.Time // that the anchor proves, or zero
 	organisation string    // that the receipt shows, once rules have checked it
@@ -139,6 +142,7 @@ func (r *report) verdict() Verdict {
 	if len(r.findings) > 0 {
 		v.Result, v.Code = r.findings[0].Result, r.findings[0].Code
 	}
+	v.Predecessor = r.predecessor
 	if r.Node != nil {
 		v.CutOff = r.Node.CutOff
 	}
@@ -172,6 +176,7 @@ func reportOf(v Verdict, o Options) *report {
 	r := &report{
 		Options: o, adopted: &v, receipt: v.Receipt, signed: v.Signed, certified: v.Final, date: v.Date, organisation: v.Organisation,
 		witnessed: v.Witnessed, name: v.Lineage.Name, current: v.Status == Current, continued: v.Continued,
+		predecessor: v.Predecessor,
 	}
 	if r.Lineage = &v.Lineage; v.Result == Valid {
 		r.anchor = byCaller

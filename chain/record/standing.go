@@ -83,6 +83,13 @@ func (r *report) checkSuccession(s succession) {
 	}
 }
 
+// checkEndOfLedger warns that the status which a node has given can never change, whatever has happened since.
+func (r *report) checkEndOfLedger() {
+	if r.isProved() && r.Standing != nil && r.Node != nil && !r.Node.Ended.IsZero() {
+		r.add(Valid, CodeLedgerEnded, nil)
+	}
+}
+
 // unlessCurrent returns the result of a reservation that Options.Current turns into a failure.
 func (r *report) unlessCurrent(failure Result) Result {
 	if r.Current {

@@ -32,6 +32,8 @@ func (r *report) checkTrust() {
 	}
 	switch {
 	case r.isRefuted():
+	case r.hint != nil && !r.hint.Assumed: // the user has asked that node, and it has not checked the receipt
+		r.add(NotProved, CodeNoTrust, nil)
 	case r.Policy == nil || r.rules != nil || r.Trust != nil:
 		r.findAnchor()
 	case r.witnessed != nil:

@@ -22,6 +22,9 @@ type Options struct {
 	// Genesis is the chain for which the sender must have signed. If the chain has validators,
 	// their certificate in a receipt proves the record and its date.
 	Genesis *chain.Rules
+	// Predecessors are earlier ledgers that you trust as you would Genesis. If the sender has signed for one of them,
+	// that one takes the place of Genesis, and a proved record has the warning CodePredecessor.
+	Predecessors []*chain.Rules
 	// Trust is the hash of a block to which the receipt must lead. No certificate overrules it, so it
 	// also protects against the keys of former validators.
 	Trust *chain.Hash
@@ -88,6 +91,12 @@ type Node struct {
 	CutOff  string // why the node is cut off from its network, or ""
 	Behind  bool   // it may lack the latest blocks
 	Assumed bool   // the receipt need not be of its chain; the node is then ignored
+
+	Ended time.Time // of the last block if its ledger has ended, and otherwise zero
+
+	// Predecessor is an earlier ledger that the node names, and for which the sender has signed, or nil. It gives
+	// the verdict a hint, and proves nothing.
+	Predecessor *chain.Rules
 }
 
 // Unanswered has the errors of questions to a node, and that of reading the checkpoints.
@@ -105,6 +114,8 @@ type Verdict struct {
 	Signed bool      // the signature of the sender was checked, and is valid for the chain
 
 	Organisation string // for which the sender wrote; empty if that is not proved
+
+	Predecessor *chain.Rules // the one of Options.Predecessors against which the receipt was checked, or nil
 
 	Witnessed *Witnessed // nil unless the record is proved under Options.Policy
 	Stamped   time.Time  // what a proved Options.TimeStamp says; only Date is proved
@@ -140,10 +151,12 @@ func Verify(receipt []byte, o Options) Verdict {
 // checkReceipt runs all checks but those of the content. They end only when the receipt is refuted,
 // because nothing that it says has a meaning then.
 func (r *report) checkReceipt() {
+	r.choosePredecessor()
 	r.chooseChain()
 	for _, check := range []func(){
 		r.checkSubject, r.checkSender, r.checkOrganisation, r.checkCertificate, r.checkDate, r.checkTrust,
 		r.checkOrganisationProved, r.checkBatchName, r.checkStanding, r.checkFork, r.checkEndOfLog, r.checkNodeAnswered,
+		r.checkPredecessor, r.checkEndOfLedger,
 	} {
 		if check(); r.isRefuted() {
 			return
@@ -188,7 +201,12 @@ func (r *report) chooseChain() {
 	}
 	tx := r.receipt.Transaction // a copy, which VerifyTransactions marks
 	r.signed = r.rules != nil && r.rules.VerifyTransactions([]*chain.Transaction{&tx}) == nil
-	if r.Node == nil || r.Node.Genesis.Genesis().Hash == r.rules.Genesis().Hash && (r.signed || !r.Node.Assumed) {
+	r.findHint()
+	if r.Node == nil {
+		return
+	}
+	mayBeForeign := r.Node.Assumed || r.hint != nil
+	if r.Node.Genesis.Genesis().Hash == r.rules.Genesis().Hash && (r.signed || !mayBeForeign) {
 		return
 	}
 	r.foreign, r.rules = r.Node, r.Genesis

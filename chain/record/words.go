@@ -51,6 +51,11 @@ func (r *report) phraseOf(f finding) phrase {
 		return r.sayOfTimeStamp(f)
 	case CodeNodeSilent:
 		return say("the node did not answer")
+	case CodePredecessor: // the first line names the ledger
+		return phrase{}
+	case CodeLedgerEnded:
+		return say("its status is %s", r.asOfEnd()).
+			because("Since then, nobody can replace or withdraw a record of that ledger, or report its key as stolen.")
 	}
 	return r.sayOfStanding(f)
 }
@@ -114,7 +119,7 @@ func (r *report) headline() (named []finding) {
 // onRecord returns the predicate of a proved receipt, "on record by …", with its reservations. Those
 // about the items are optional.
 func (r *report) onRecord(withItems bool) string {
-	text := "on record" + r.sayBy() + r.sayFrom() + r.sayWitnessed() + r.sayName()
+	text := "on record" + r.sayLedger() + r.sayBy() + r.sayFrom() + r.sayWitnessed() + r.sayName()
 	qualified := false
 	for _, f := range r.findings {
 		if f.objects() || f.scope == ofItems && !withItems {
@@ -154,7 +159,7 @@ func (r *report) basis() string {
 			all = append(all, r.explainFurther(f)...)
 		}
 	}
-	all = slices.Concat(all, r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems())
+	all = slices.Concat(all, r.explainPredecessor(), r.explainHint(), r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems())
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 

@@ -135,6 +135,9 @@ func (r *report) notice(status Status) string {
 	default:
 		text = r.whyObsolete()
 	}
+	if text != "" && r.adopted == nil && r.has(CodeLedgerEnded) {
+		text += " That is the status " + r.asOfEnd() + "."
+	}
 	switch c := r.items; {
 	case text == "" || c == nil || !c.isLines():
 		return text
@@ -142,6 +145,10 @@ func (r *report) notice(status Status) string {
 		return "The status of a log is that of its last batch. " + text
 	}
 	return "The status of a line is that of its own batch. " + text
+}
+
+func (r *report) asOfEnd() string {
+	return fmt.Sprintf("as of %s, when the ledger ended", r.Node.Ended.UTC().Format(dateLayout))
 }
 
 func (r *report) whyObsolete() string {
@@ -168,6 +175,9 @@ func (r *report) whyUnknown() string {
 	text := "A receipt cannot show whether its issuer replaced or withdrew the record later"
 	if r.organisation != "" {
 		text += ", or reported its key as stolen"
+	}
+	if r.predecessor != nil && r.Node == nil {
+		return fmt.Sprintf("%s. Only a node of the earlier ledger %s knows that.", text, r.predecessor.Params.ChainID)
 	}
 	text += ". Only a node that is up to date knows that."
 	why := r.Unanswered.Standing

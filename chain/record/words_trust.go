@@ -167,6 +167,9 @@ func (p phrase) here(why error) phrase {
 
 // askForTrust says what would prove the receipt.
 func (r *report) askForTrust() phrase {
+	if r.hint != nil {
+		return r.sayHint()
+	}
 	if r.hasMoved() {
 		return r.explainMoved(say("the chain of %s does not have the receipt's block %d", r.Node.Name, r.receipt.Tip.Height))
 	}
@@ -190,7 +193,7 @@ func (r *report) askForTrust() phrase {
 // explainNode says why the answer of a node is missing, or does not count.
 func (r *report) explainNode() []string {
 	switch {
-	case r.isRefuted():
+	case r.isRefuted(), r.hint != nil:
 	case r.has(CodeNodeSilent) && r.adopted == nil:
 		return sentence("The node was not checked: %v.", r.Unanswered.Node)
 	case r.foreign != nil && r.Genesis == nil:

@@ -132,7 +132,7 @@ func (f field) fromTOML(v any) (string, bool) {
 		if f.kind == kindAddresses {
 			return apilist.Join(entries), true
 		}
-		return strings.Join(entries, ","), f.kind == kindList
+		return strings.Join(entries, ","), f.kind == kindList || f.kind == kindFiles
 	}
 	return "", false
 }

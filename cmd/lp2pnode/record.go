@@ -207,7 +207,10 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 	for _, result := range results {
 		if result.Transaction != nil {
 			list = append(list, r.newSent(result))
-		} else if !revoked.add(result.Err) && !errors.Is(err, result.Err) {
+			continue
+		}
+		isCounted := !hasEnded(result.Err) && revoked.add(result.Err) // After the end, each line has the data to record elsewhere.
+		if !isCounted && !errors.Is(err, result.Err) {
 			fmt.Fprintln(r.err, printable(result.Err.Error()))
 		}
 	}

@@ -74,7 +74,12 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	case code != "":
 		return err
 	}
-	if result != nil && errors.Is(err, client.ErrRevoked) {
+	if result != nil && hasEnded(err) {
+		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest in the next ledger, into a new file.", r.receipt))
+		if r.batch.lines {
+			line.note("To lose no line, see \"Move to the next ledger\" in lp2pnode help logs.")
+		}
+	} else if result != nil && errors.Is(err, client.ErrRevoked) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))
 		if r.batch.lines {
 			line.note("Its last lines stay NOT PROVED YET. To get VALID for the lines before them, see \"A log of a revoked key\" in lp2pnode help organisations.")

@@ -12,6 +12,9 @@ import (
 
 // howToRecordAgain says how to get another record of a file that the key has sent before.
 func (r *recorder) howToRecordAgain(ctx context.Context) string {
+	if status := r.surveyed.status; status != nil && status.Ended != nil {
+		return "The ledger has ended, so it takes no other record."
+	}
 	if r.rules.Params.Organisations != nil && brokenRule(r.node.CheckWriter(ctx, r.key.Address())).Rule == chain.RuleWriter {
 		return "It may no longer write, so another record needs a new key."
 	}
@@ -21,7 +24,7 @@ func (r *recorder) howToRecordAgain(ctx context.Context) string {
 	return "To make another record, pass --again."
 }
 
-// revokedRecords counts the records that were refused because their key is revoked.
+// revokedRecords counts the records that were refused because their key is revoked, or their ledger has ended.
 type revokedRecords struct {
 	n      int
 	reason error // of the first
@@ -29,11 +32,14 @@ type revokedRecords struct {
 
 // add counts a refusal if it has that reason, and reports whether it has.
 func (r *revokedRecords) add(why error) bool {
-	revoked, ok := errors.AsType[*client.RevokedError](why)
-	if ok {
-		r.n, r.reason = r.n+1, cmp.Or(r.reason, revoked.Why)
+	if revoked, ok := errors.AsType[*client.RevokedError](why); ok {
+		why = revoked
+	} else if !hasEnded(why) {
+		return false
 	}
-	return ok
+	r.n++
+	r.reason = cmp.Or(r.reason, why)
+	return true
 }
 
 // err returns one error for all of them, which are called thing, or nil if there are none.
@@ -41,5 +47,8 @@ func (r *revokedRecords) err(thing string) error {
 	if r.n == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s could not be recorded, because %w: %w", count(r.n, thing), client.ErrRevoked, r.reason)
+	return fmt.Errorf("%s could not be recorded, because %w", count(r.n, thing), r.reason)
 }
+
+// hasEnded reports whether an error says that the ledger has ended.
+func hasEnded(err error) bool { return client.CodeOf(err) == client.CodeLedgerEnded }

@@ -23,8 +23,8 @@ func (l *listing) checkFollowFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// followRecords prints final records until the user interrupts it. A position that is no longer in
-// the chain is its only error with status 1.
+// followRecords prints final records until the user interrupts it, or the ledger has ended. A position that is no
+// longer in the chain is its only error with status 1.
 func (l *listing) followRecords(ctx context.Context, cmd *cobra.Command) (err error) {
 	stream := export.Stream{Node: l.node, Filter: l.query, Waiting: func(why string) {
 		fmt.Fprintf(l.err, "warning: %s; the stream goes on by itself\n", printable(why))
@@ -40,6 +40,9 @@ func (l *listing) followRecords(ctx context.Context, cmd *cobra.Command) (err er
 	l.settings.warnings.flush() // a stream says at once that its node is cut off
 	err = stream.Run(ctx, func(r export.Record) error { return l.printStreamed(ctx, r) })
 	switch {
+	case err == nil:
+		fmt.Fprintln(l.err, "The ledger has ended, so no further record will come.")
+		return nil
 	case errors.Is(err, errLimitReached):
 		return nil
 	case errors.Is(err, export.ErrGivenUp):

@@ -65,7 +65,7 @@ func (l *listing) exportGapless(ctx context.Context) error {
 		err = l.checkHeldReceipts(ctx, status.Final != nil)
 	}
 	if err == nil {
-		err = show(l.cli, func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status.Final != nil) })(gaplessExport{written, l.receipts}, nil)
+		err = show(l.cli, func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status) })(gaplessExport{written, l.receipts}, nil)
 	}
 	if err != nil {
 		return asUsage(err)
@@ -73,7 +73,7 @@ func (l *listing) exportGapless(ctx context.Context) error {
 	if page, err := l.node.FindRecords(ctx, client.RecordQuery{Limit: 1}); err == nil && !written.Closed {
 		l.warn(&client.RecordPage{Behind: page.Behind}, "")
 	}
-	if l.until != "" && !written.Closed {
+	if l.until != "" && !written.Closed && status.Ended == nil {
 		return fmt.Errorf("the export does not prove the period up to %s yet, because the key has no later transaction in the chain: %s", l.until, l.howToClose(ctx))
 	}
 	return nil
@@ -99,20 +99,26 @@ func (l *listing) writeGapless(ctx context.Context, final bool) (export.Range, e
 	})
 }
 
-func (l *listing) printGapless(out *printer, r export.Range, validators bool) {
+func (l *listing) printGapless(out *printer, r export.Range, status *client.Status) {
 	out.printf("%s of %s in %s, with the nonces %d to %d.", count(r.Transactions, "receipt"), r.Key, l.receipts, r.FirstNonce, r.LastNonce)
 	if l.since+l.until != "" {
 		out.printf(" The period has %d of them.", r.InPeriod)
 	}
-	if l.until == "" {
+	isClosedByEnd := status.Ended != nil && !r.Closed
+	if isClosedByEnd {
+		out.printf("\nThe ledger has ended, and one of its nodes can confirm that the key has sent nothing later.")
+	} else if l.until == "" {
 		out.printf("\nThe export proves nothing about the time after its last transaction.")
 	} else if !r.Closed {
 		out.printf("\n")
 		return
 	}
 	command := fmt.Sprintf("lp2pnode verify %s --gapless --from %s", pathArgument(l.receipts), r.Key)
-	if validators {
+	if status.Final != nil {
 		command += " --genesis FILE" + recoveryFlags(l.held.recoveries)
+	}
+	if isClosedByEnd {
+		command += " --api URL"
 	}
 	if l.since != "" { // with the offset, because the auditor may be in another time zone
 		command += " --since " + l.query.Since.Format(time.RFC3339Nano)

@@ -217,7 +217,10 @@ func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log
 			return nil, ctx.Err()
 		}
 	}
-	if why := s.sender.node.CheckWriter(ctx, s.sender.key.Address()); brokenRule(why).Rule == chain.RuleWriter {
+	switch why := s.sender.node.CheckWriter(ctx, s.sender.key.Address()); {
+	case hasEnded(why):
+		log.Warn("the ledger has ended, so only repeated requests get a receipt", "error", why, "hint", "pass a node of the next ledger with --api")
+	case brokenRule(why).Rule == chain.RuleWriter:
 		log.Warn("the key may not write, so requests are refused", "error", why)
 	}
 	startup.Report("reading the journal")

@@ -48,6 +48,7 @@ func samples(t *testing.T) map[string]string {
 		"mine-empty": "false", "mine-heartbeat": "true", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
+		"predecessor":    genesis,
 		"node-key-agent": "validator@ledger",
 		"cors-origins":   "https://app.example.org",
 		"trust":          strings.Repeat("ab", 32), "record-rate": "11", "blocks-per-slot": "12", "pace": "1s", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
@@ -97,7 +98,8 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 	}
 	n := o.node
 	for name, ok := range map[string]bool{
-		"bootstrap": len(n.Bootstrap) == 1, "listen": len(n.Listen) == 1, "announce": len(n.Announce) == 1,
+		"predecessor": len(o.predecessors) == 1,
+		"bootstrap":   len(n.Bootstrap) == 1, "listen": len(n.Listen) == 1, "announce": len(n.Announce) == 1,
 		"data-dir": n.DataDir == filepath.VolumeName(n.DataDir)+filepath.FromSlash("/somewhere"), "genesis": n.Params.ChainID == "private",
 		"mdns": !n.MDNS, "reach": !n.Reach, "share-genesis": !n.ShareGenesis, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,

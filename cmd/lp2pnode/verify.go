@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +33,8 @@ type verifier struct {
 	witnesses  witnessFlags
 	exclude    []string // --exclude
 	export     gaplessFlags
+
+	predecessors []string // --predecessor
 }
 
 const aboutVerify = `Verify a receipt, which proves that a record is on a chain. RECEIPT is a file, or - for standard
@@ -47,6 +50,10 @@ With --genesis FILE, the command checks that the sender signed the record for th
 with validators, the genesis file is itself a trust anchor, because the validators' signatures in
 the receipt prove the record and its date. Add --trust to rule out a forgery with the keys of former
 validators.
+
+With --predecessor FILE, the command also accepts the receipts of the earlier ledger that has this
+genesis file, and the verdict names that ledger. A predecessor that only a node names gives a hint,
+and proves nothing.
 
 With --policy FILE, the receipt must also be in a checkpoint that outside witnesses have cosigned,
 which protects you even if all validators collude. Supply the checkpoint with --checkpoints or
@@ -91,6 +98,7 @@ func newVerify(c *cli) *cobra.Command {
 		Short:   "Verify a file, a directory or a log against its receipt.",
 		Long:    aboutVerify,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify report.json --genesis union.json --from north\n  lp2pnode verify --html > verify.html",
+		Args:    verifyArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := v.checkUse(cmd, args); err != nil {
 				return err
@@ -98,6 +106,8 @@ func newVerify(c *cli) *cobra.Command {
 			switch { // status 1 means NOT VALID, so no error may have it
 			case v.html:
 				return asUsage(v.writePage(cmd.Context()))
+			case (v.export.gapless || v.export.series) && len(v.predecessors) > 0:
+				return usagef("an audit is about one ledger, so it takes no --predecessor: pass the genesis file of that ledger with --genesis")
 			case v.export.gapless:
 				return v.verifyExport(cmd.Context(), args[0])
 			case v.export.series:
@@ -108,6 +118,7 @@ func newVerify(c *cli) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&v.trust, "trust", "", "Use this `HASH` of the receipt's last block as the trust anchor. Get it from a source that you trust.")
 	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Verify the receipt against the chain's genesis `FILE`.")
+	cmd.Flags().StringArrayVar(&v.predecessors, "predecessor", nil, "Also accept receipts of the earlier ledger that has this genesis `FILE`. Repeat the flag for each earlier ledger.")
 	cmd.Flags().StringVar(&v.from, "from", "", "Require the record to be signed by this `ADDRESS`, or written by the organisation with this name.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "Trust the recovery of the validators that has this `HASH`.")
 	cmd.Flags().StringVar(&v.file, "file", "", "Compare this `FILE` or directory with the record. Pass - for standard input.")
@@ -143,6 +154,8 @@ func (v *verifier) checkUse(cmd *cobra.Command, args []string) error {
 		}
 	}
 	switch {
+	case slices.Contains(v.predecessors, ""):
+		return usagef("--predecessor is empty: pass the genesis file of an earlier ledger")
 	case v.html == (len(args) > 0):
 		return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
 	case v.file != "" && v.text != "":
@@ -175,9 +188,8 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 			return usagef("--exclude: %w", err)
 		}
 	}
-	if path == "-" {
-		o.Receipt = v.in
-	}
+	given := newGivenReceipt(path, v.in)
+	o.Receipt = given.stdin
 	if _, err := os.Stat(v.file); v.file == "-" && err != nil { // as in record, a file with that name comes first
 		if path == "-" {
 			return usagef("standard input cannot be both RECEIPT and --file: save one of them in a file")
@@ -187,6 +199,11 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 	noNode := v.chooseNode(&o)
 	defer v.collectSooner()()
 	found, err := job.Verify(waitWhileBehind(ctx), path, o)
+	if err != nil || found.Result == record.NotValid {
+		if slip := given.findSlip(ctx, o, found); slip != nil {
+			return slip
+		}
+	}
 	if err != nil {
 		return asUsage(err) // status 1 means NOT VALID
 	}
@@ -269,5 +286,20 @@ func (v *verifier) parseFlags() (o record.Options, err error) {
 			return o, usagef("--genesis: %w", err)
 		}
 	}
-	return o, nil
+	o.Predecessors, err = v.predecessorRules()
+	return o, err
+}
+
+// predecessorRules reads the files of --predecessor. The node's setting with that name does not count, because the
+// user of this command need not trust whoever has written the configuration.
+func (v *verifier) predecessorRules() ([]*chain.Rules, error) {
+	named, err := readPredecessors(v.predecessors)
+	all := make([]*chain.Rules, len(named))
+	for i := 0; i < len(named) && err == nil; i++ {
+		all[i], err = chain.NewRules(named[i])
+	}
+	if err != nil {
+		return nil, usagef("--predecessor: %w", err)
+	}
+	return all, nil
 }

@@ -26,6 +26,8 @@ type verdict struct {
 
 	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 
+	Predecessor *ledgerName `json:"predecessor,omitempty"` // against which the receipt was checked
+
 	Witnessed *record.Witnessed `json:"witnessed,omitempty"` // with --policy
 	Stamped   time.Time         `json:"stamped,omitzero"`    // what a time-stamp itself says
 
@@ -33,6 +35,12 @@ type verdict struct {
 	Notice string        `json:"notice,omitempty"` // the same in words
 	*evidence
 	deprecatedVerdict
+}
+
+// ledgerName identifies a ledger.
+type ledgerName struct {
+	ChainID string     `json:"chain_id"`
+	Genesis chain.Hash `json:"genesis"`
 }
 
 // evidence is what a consistent receipt says.
@@ -82,6 +90,9 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	out := &verdict{Result: found.Result, Code: found.Code, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
 	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
 	out.Witnessed, out.Stamped, out.Findings = found.Witnessed, found.Stamped, found.Findings()
+	if earlier := found.Predecessor; earlier != nil {
+		out.Predecessor = &ledgerName{earlier.Params.ChainID, earlier.Genesis().Hash}
+	}
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
 	}
@@ -122,7 +133,9 @@ func printVerdict(out *printer, v *verdict) {
 	if r.Tip.Signature == (chain.Signature{}) {
 		out.row("work", fmt.Sprintf("to forge both blocks takes %s hashes", v.Work))
 	}
-	if v.Signed {
+	if v.Signed && v.Predecessor != nil {
+		out.row("signature", "valid for the earlier ledger "+v.Predecessor.ChainID)
+	} else if v.Signed {
 		out.row("signature", "valid for this chain")
 	} else if v.Result != record.NotValid {
 		out.row("not checked", "signature and balance, which the nodes of the chain check")

@@ -14,9 +14,19 @@ const pageBlocks = 2000
 
 // writePage prints a web page that checks receipts.
 func (v *verifier) writePage(ctx context.Context) error {
+	predecessors, err := v.predecessorRules()
+	if err != nil {
+		return err
+	}
 	known, err := v.pageTrust(ctx)
 	if err != nil {
 		return err
+	}
+	if known == nil && len(predecessors) > 0 {
+		return usagef("--predecessor needs the present ledger too: pass --genesis, or name a node with --api")
+	}
+	for _, rules := range predecessors {
+		known.Predecessors = append(known.Predecessors, rules.Params.Canonical())
 	}
 	page, err := web.Checker(known)
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -35,6 +36,9 @@ func (g *gaplessFlags) checkSeries(cmd *cobra.Command) error {
 func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err error) {
 	if receiptFile == "-" || v.file == "-" {
 		return usagef("--series reads many files, so it cannot use standard input: pass the receipt file and the directory of the logs")
+	}
+	if _, err := os.Stat(receiptFile); err == nil && !isReceiptFile(receiptFile) && isReceiptFile(v.file) {
+		return swappedError(v.file, receiptFile)
 	}
 	o := audit.SeriesOptions{Numbering: loglink.Numbering(v.export.numbering)}
 	if o.Options, err = v.parseFlags(); err != nil {

@@ -28,7 +28,8 @@ var (
 //
 // It returns when the stream has ended and each line has its receipt. After the end of the stream it
 // tries a node that is away for 30 seconds. If ctx ends first, one Read of lines may outlast the call.
-// If the key is revoked, it returns at once, with an error that matches client.ErrRevoked.
+// If the key is revoked, it returns at once, with an error that matches client.ErrRevoked. It does the
+// same, with client.CodeLedgerEnded, if the ledger has ended.
 // If the receipt file is on the disk, RecordLines returns a Result also with an error.
 func RecordLines(ctx context.Context, s Sender, lines io.Reader, receiptFile string, o Options) (*Result, error) {
 	if o.Follow {

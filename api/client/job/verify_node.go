@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/signedfor"
 )
 
 // needsNode reports whether the verdict on a receipt takes the node's answers.
@@ -19,7 +21,8 @@ func (o *VerifyOptions) needsNode(r *chain.Receipt) bool {
 	case !o.IfNeeded || o.Current || o.demandsName(r):
 		return true
 	}
-	return o.Trust == nil && (o.Genesis == nil || o.Genesis.VerifyFinality(r, o.Recoveries...) != nil)
+	rules := cmp.Or(signedfor.Chain(r.Transaction, o.Predecessors...), o.Genesis)
+	return o.Trust == nil && (rules == nil || rules.VerifyFinality(r, o.Recoveries...) != nil)
 }
 
 // demandsName reports whether the subject is demanded of an archive or a log, whose name only a node knows.
@@ -41,6 +44,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		return
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
+	node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)
 	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID(), Truncate: true})
 	switch {
 	case err != nil:
@@ -69,6 +73,20 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	}
 }
 
+// predecessorOf returns the earlier ledger of a receipt, if a node of a later one names it, or nil.
+func predecessorOf(ctx context.Context, c *client.Client, present *chain.Rules, r *chain.Receipt) *chain.Rules {
+	if signedfor.Chain(r.Transaction, present) != nil {
+		return nil
+	}
+	named, _ := c.Predecessors(ctx) // They only add a hint.
+	for _, params := range named {
+		if rules, err := chain.NewRules(params); err == nil && signedfor.Chain(r.Transaction, rules) != nil {
+			return rules
+		}
+	}
+	return nil
+}
+
 func (o *VerifyOptions) nodeName() string {
 	return cmp.Or(o.NodeName, "the node at "+o.Client.Redacted())
 }
@@ -89,6 +107,9 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 		final = status.Final.Height
 	}
 	node := &record.Node{Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final}
+	if status.Ended != nil {
+		node.Ended = time.UnixMilli(int64(status.Ended.Timestamp))
+	}
 	if node.Genesis, err = chain.NewRules(*params); err != nil {
 		return nil, err
 	}

@@ -15,7 +15,8 @@ import { portableSha256 } from "./sha256.js";
  * @typedef {import("./format.js").Batch} Batch
  * @typedef {{path: string, line: Uint8Array | null, sum: string}} Leaf path is "" for a line. line is null for a file
  *   and a long line. sum is "size:hash", and "" if only line is given, or if the item is erased.
- * @typedef {{genesis: import("./finality.js").Genesis | null, recoveries: string[]}} Trust
+ * @typedef {{genesis: import("./finality.js").Genesis | null, recoveries: string[],
+ *   predecessors?: import("./finality.js").Genesis[]}} Trust
  */
 
 export const [ARCHIVE, LOG, ITEM] = ["lp2p-archive/1", "lp2p-log/1", "lp2p-item/1"];
@@ -349,7 +350,7 @@ export class BatchReader {
  * @param {Uint8Array} raw @param {Trust} [trust]
  */
 async function consistentReceipt(raw, trust) {
-  const v = await checkReceipt(raw, trust?.genesis, trust?.recoveries);
+  const v = await checkReceipt(raw, trust?.genesis, trust?.recoveries, trust?.predecessors);
   if (v.consistent && v.receipt) return v.receipt;
   throw new Error(`the receipt was changed or forged: ${v.steps.filter((s) => s.outcome === "invalid").pop()?.detail}`);
 }

@@ -17,7 +17,8 @@ import { testimonyOf } from "./witness.js";
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./verdict.js").Demands} Demands
  * @typedef {import("./verdict.js").Facts} Facts
- * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string, laterNeeded: number) => Promise<Facts>}}
+ * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string, laterNeeded: number) => Promise<Facts>,
+ *   predecessors?: import("./finality.js").Genesis[]}}
  *   Chain what a page knows of its chain. laterNeeded is how many later batches of a log can change the verdict.
  * @typedef {{raw: Uint8Array | null, v: Verdict | null, batch: import("./compare.js").Comparison | Damage | null,
  *   facts: Facts, damagedProof?: string, foreign?: string, carried?: Uint8Array}} Checked raw is the receipt that decides.
@@ -76,8 +77,10 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
   const body = proof ? new Blob([/** @type {BlobPart} */ (proof.receipt)]) : file;
   const foreign = await foreignFormatOf(body);
   if (foreign) return { raw: null, v: null, batch: null, facts: {}, foreign };
-  const { raw, batch } = await readReceipt(body, demands, trust, progress);
-  const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries);
+  // A user who has chosen another genesis file asks about that ledger alone.
+  const predecessors = trust.genesis === chain?.genesis ? chain?.predecessors : [];
+  const { raw, batch } = await readReceipt(body, demands, { ...trust, predecessors }, progress);
+  const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries, predecessors);
   const carried = proof?.tlogProof.length ? proof.tlogProof : undefined;
   const checked = { raw, v, batch, carried, facts: {} };
   if (!v?.consistent || !v.receipt) return checked;

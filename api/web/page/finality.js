@@ -179,3 +179,11 @@ export async function checkFinality(proof, genesis, trusted) {
   }
   await checkCertificate(proof.certificate, genesis.hash, validators);
 }
+
+/**
+ * Reads the genesis files of earlier ledgers, which are given as values of JSON.
+ * @param {unknown[]} files
+ */
+export function parsePredecessors(files) {
+  return Promise.all(files.map((file) => parseGenesis(utf8(JSON.stringify(file)))));
+}

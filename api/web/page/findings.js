@@ -27,13 +27,13 @@ export const PRECEDENCE = [
   ranked(NOT_PROVED, "receipt", "not_witnessed bad_checkpoint organisation_unproved subject_unproved status_unknown"),
   ranked(NOT_PROVED, "items", "log_grown no_receipt_yet"),
 
-  ranked(VALID, "receipt", "stolen withdrawn replaced log_forked log_goes_on"),
+  ranked(VALID, "receipt", "stolen withdrawn replaced log_forked log_goes_on predecessor"),
   ranked(VALID, "items", "log_restarted"),
   ranked(VALID, "receipt", "status_unknown time_unconfirmed"),
   ranked(VALID, "items", "erased"),
   ranked(VALID, "receipt", "line_extended"),
   ranked(VALID, "items", "line_extended excluded links_skipped ambiguous_path other_name not_compared"),
-  ranked(VALID, "receipt", "other_name not_compared node_silent"),
+  ranked(VALID, "receipt", "other_name not_compared node_silent ledger_ended"),
 ].flat();
 
 /** These show that a receipt is no evidence at all. Only they end the checks. */

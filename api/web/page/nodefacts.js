@@ -1,7 +1,7 @@
 // What the page's node knows about a receipt.
 
 import { get, getBytes } from "./api.js";
-import { parseGenesis } from "./finality.js";
+import { parseGenesis, parsePredecessors } from "./finality.js";
 import { batchOf } from "./format.js";
 import { laterBatches, lineageOf } from "./nodelineage.js";
 
@@ -34,15 +34,16 @@ async function askNode(r, id, laterNeeded) {
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
   if (behind && later && later.batches.length < laterNeeded) later.failure ??= "the node may be out of date";
   return {
-    blocks, standing: vouches ? record.standing : undefined, later,
+    blocks, standing: vouches ? record.standing : undefined, later, ended: status.ended?.timestamp,
     lineage: record?.block === r.header.hash ? await lineageOf(record, r.transaction.data, behind) : undefined,
   };
 }
 
 /** @returns {Promise<import("./check.js").Chain>} */
 export async function nodeChain() {
+  const [genesis, earlier] = await Promise.all([getBytes("/v1/genesis"), get("/v1/predecessors")]);
   return {
-    genesis: await parseGenesis(await getBytes("/v1/genesis")),
+    genesis: await parseGenesis(genesis), predecessors: await parsePredecessors(earlier),
     factsOf: (r, id, laterNeeded) => askNode(r, id, laterNeeded).catch((/** @type {Error} */ error) => ({ unanswered: error.message })),
   };
 }

@@ -22,9 +22,10 @@ import { checkAdmission, organisationIn } from "./receiptname.js";
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
  * @typedef {{steps: Step[], fault: string, consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
  *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string,
- *   testimony?: import("./witness.js").Testimony}} Verdict fault is the code of the step that fails, or "" if the receipt
+ *   predecessor?: boolean, testimony?: import("./witness.js").Testimony}} Verdict fault is the code of the step that fails, or "" if the receipt
  *   is consistent. unaccepted has SHA-256 of the recoveries that the user has to trust first. organisation is proved only
- *   if the receipt is. testimony is set if the user has given a policy.
+ *   if the receipt is. testimony is set if the user has given a policy. predecessor says that genesis is that of
+ *   an earlier ledger.
  */
 
 export const MAX_RECEIPT_BYTES = 2 * (8388608 + 65536); // people may have added white space
@@ -255,8 +256,9 @@ async function checkOnChain(v, r, genesis, recoveries) {
  * @param {Uint8Array} bytes
  * @param {Genesis | null} [genesis]
  * @param {string[]} [recoveries] SHA-256 of each recovery that the user trusts
+ * @param {Genesis[]} [predecessors] earlier ledgers. If the sender has signed for one, it takes the place of genesis.
  */
-export async function checkReceipt(bytes, genesis = null, recoveries = []) {
+export async function checkReceipt(bytes, genesis = null, recoveries = [], predecessors = []) {
   /** @type {Verdict} */
   const v = {
     steps: [], fault: "", consistent: false, unaccepted: [], final: false, signed: false, receipt: null, genesis, id: "",
@@ -278,7 +280,13 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
       "That governance transaction names the sender’s key and its organisation. Paths of hashes lead from it to the block of the transaction.",
       async () => `${await checkHash(writer.header)}; ${await checkSeal(writer.header)}; ${await checkAdmission(r, writer)}`);
   }
-  if (genesis) await checkOnChain(v, r, genesis, recoveries);
+  const isSignedFor = (/** @type {Genesis} */ { hash }) => hash !== genesis?.hash && signatureIsValid(r.transaction, hash);
+  const earlier = v.fault === "" ? predecessors.find(isSignedFor) : undefined;
+  if (earlier) {
+    v.genesis = earlier;
+    v.predecessor = true;
+  }
+  if (v.genesis) await checkOnChain(v, r, v.genesis, recoveries);
   v.consistent = v.fault === "";
   v.final &&= v.consistent;
   v.id = await transactionID(r.transaction);

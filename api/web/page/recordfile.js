@@ -159,6 +159,15 @@ export function showSettled(field, row, id) {
   });
 }
 
+/** Returns a sentence that names the predecessors of the ledger and begins with a space, or "" if there are none. */
+async function whereEarlierRecordsAre() {
+  /** @type {import("./api.js").Params[]} */
+  const earlier = await get("/v1/predecessors");
+  if (earlier.length === 0) return "";
+  const names = new Intl.ListFormat("en").format(earlier.map((params) => params.chain_id));
+  return ` Earlier records are in the ledger${earlier.length > 1 ? "s" : ""} ${names}. To check one of them, add its receipt or proof.`;
+}
+
 /**
  * Returns all records of a hash, and the history of the first one that has any.
  * @param {import("./main.js").App} app @param {string} sha256
@@ -169,13 +178,15 @@ export async function recordsOfHash(app, sha256) {
   const history = versioned && await recordList(app, {
     subject: versioned.subject || versioned.id, from: versioned.organisation ?? versioned.from, order: "newest",
   });
-  /** @type {{id: string, data: string}[]} */
-  const mentions = records.length > 0 ? [] : await get(`/v1/records/${sha256}?limit=5`);
+  /** @type {[{id: string, data: string}[], string]} */
+  const [mentions, elsewhere] = records.length > 0 ? [[], ""]
+    : await Promise.all([get(`/v1/records/${sha256}?limit=5`), whereEarlierRecordsAre()]);
   const times = (next ? "at least " : "") + (records.length === 1 ? "once" : records.length + " times");
-  return { records, behind, shown: [
+  return { records, behind, elsewhere, shown: [
     h("p", {}, records.length > 0 && `Recorded ${times}. The first time was in block ${count(records[0].height)}. `,
       "SHA-256 ", h("code", {}, sha256)),
     element,
+    elsewhere && h("p", {}, elsewhere),
     records.length === 0 && h("p", {}, "The chain does not show the files of a folder. To check one, add the folder’s receipt file."),
     ...mentions.map((m) => h("p", {}, "Transaction ", txLink(m.id), ` mentions the hash: ${summary(m.data)}`)),
     history && versioned && h("div", { class: "versions" },
@@ -203,7 +214,7 @@ export async function showFile(field, row, file, signal) {
   row.content = { name, path: name, sha256, size, blob: file };
   const lookUp = async (/** @type {AbortSignal} */ signal) => {
     row.work("Asking the node…");
-    const { records, behind, shown } = await recordsOfHash(field.app, sha256);
+    const { records, behind, shown, elsewhere } = await recordsOfHash(field.app, sha256);
     if (signal.aborted) return;
     const fitting = records.filter((r) => r.file?.size === size);
     const holding = fitting.filter((r) => r.standing.status === "current");
@@ -212,7 +223,7 @@ export async function showFile(field, row, file, signal) {
     if (best) {
       showRecord(field, row, best, behind);
     } else {
-      row.say("new", [h("b", {}, "Not on record"), behind ? ", but this node may be out of date." : "."], form);
+      row.say("new", [h("b", {}, "Not on record"), behind ? ", but this node may be out of date." : ".", elsewhere], form);
       row.record = submit;
     }
     fill(row.more, h("details", {}, h("summary", {}, "Details"), shown, best && form));

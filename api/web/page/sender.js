@@ -118,6 +118,7 @@ export class Sender {
       confirmRelease(account);
       const pool = await get(`/v1/pool?limit=${order.once && account.pending > 0 ? 1000 : 0}&size=${size + TRANSACTION_BYTES}`);
       const known = order.once ? await this.search(order.data, account, pool.transactions) : [];
+      if (this.live.status?.ended && !reusable(order.data, known)) throw new Error("The ledger has ended, so it takes no more records.");
       const fee = order.fee ?? Math.min(pool.min_fee, MAX_FEE_PER_BYTE * (size + TRANSACTION_BYTES));
       return await withEntries(this.account, (entries, box) => {
         if (!commit()) return null;

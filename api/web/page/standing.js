@@ -76,6 +76,15 @@ function checkSuccession(report, standing, ofName, ofLog) {
   else if (!ofLog && (status === "replaced" || stolen)) report.add(VALID, "replaced", { ...standing, ofName });
 }
 
+/**
+ * Warns that the status which a node has given can never change, whatever has happened since.
+ * @type {Check}
+ */
+export function checkEndOfLedger(report) {
+  const { standing, ended } = report.facts;
+  if (report.isProved() && standing && ended) report.add(VALID, "ledger_ended");
+}
+
 /** @type {Check} */
 export function checkFork(report) {
   const fork = report.facts.lineage?.fork;

@@ -6,7 +6,7 @@ import { NOT_PROVED, NOT_VALID, Report, VALID } from "./findings.js";
 import { joinValue } from "./input.js";
 import { readName } from "./orders.js";
 import { lacksName } from "./receiptname.js";
-import { checkBatchName, checkEndOfLog, checkFork, checkStanding } from "./standing.js";
+import { checkBatchName, checkEndOfLedger, checkEndOfLog, checkFork, checkStanding } from "./standing.js";
 import { checkTrust } from "./trust.js";
 
 /**
@@ -18,9 +18,9 @@ import { checkTrust } from "./trust.js";
  *   has patterns with commas between them.
  * @typedef {{blocks?: import("./trust.js").Blocks, standing?: import("./standing.js").Standing,
  *   lineage?: import("./standing.js").Lineage, later?: import("./standing.js").Later, unanswered?: string,
- *   ownGenesis?: boolean}} Facts what a page knows about a receipt. A fact that is missing was not asked for, or not
+ *   ownGenesis?: boolean, ended?: number}} Facts what a page knows about a receipt. A fact that is missing was not asked for, or not
  *   answered. unanswered says why the node has not answered. With ownGenesis, the user has chosen the genesis file, so it
- *   counts without the node.
+ *   counts without the node. ended is the time of the last block in Unix ms, if the node's ledger has ended.
  * @typedef {(report: Report, v: Decoded) => void} Check adds what it finds to the report
  */
 
@@ -59,12 +59,18 @@ function checkVersion(report, { receipt: { header, tip, writer } }) {
   if (version > 1) report.add(NOT_PROVED, "cannot_check", { version });
 }
 
+/** @type {Check} */
+function checkPredecessor(report, v) {
+  if (v.predecessor && report.isProved()) report.add(VALID, "predecessor");
+}
+
 /** @type {Check[]} */
 const RECEIPT_CHECKS = [
   checkVersion, checkContent, checkSubject, checkSender, checkOrganisation,
   (report, v) => checkFault(report, v, "bad_certificate", "before_genesis"),
   checkTrust, checkOrganisationProved, checkBatchName, checkStanding, checkFork, checkEndOfLog,
   (report) => { if (report.facts.unanswered) report.add(VALID, "node_silent"); },
+  checkPredecessor, checkEndOfLedger,
 ];
 
 /**

@@ -3,7 +3,7 @@
 import { LOG } from "./batch.js";
 import { isObjection, NOT_VALID, OBSOLETE, VALID } from "./findings.js";
 import { CONTENT_PHRASES, sayContent } from "./wordscontent.js";
-import { explainIssuer, ISSUER_PHRASES, sayIssuer } from "./wordsissuer.js";
+import { explainIssuer, explainPredecessor, ISSUER_PHRASES, sayIssuer, sayLedger } from "./wordsissuer.js";
 import { explainItems, ITEM_PHRASES, sayItems } from "./wordsitems.js";
 import { explainCutOff, explainTrust, sayBy, sayWitnessed, TRUST_PHRASES } from "./wordstrust.js";
 
@@ -46,7 +46,7 @@ function headlineOf(report) {
  */
 function onRecord(report, withItems) {
   const { from, name } = sayIssuer(report);
-  let [text, qualified] = [`on record by ${sayBy(report)}${from}${sayWitnessed(report)}${name}`, false];
+  let [text, qualified] = [`on record${sayLedger(report)} by ${sayBy(report)}${from}${sayWitnessed(report)}${name}`, false];
   for (const f of report.findings.filter((f) => !isObjection(f) && (withItems || f.scope === "receipt"))) {
     const { claim, except } = phraseOf(report, f);
     if (!claim && !except) continue;
@@ -109,7 +109,7 @@ export function basisOf(report) {
     report.isProved() && !report.provesContent() && sayProvedPart(report),
     ...explainTrust(report), ...explainIssuer(report),
     ...report.findings.filter((f) => !headline.includes(f)).flatMap((f) => explainFurther(report, f)),
-    explainCutOff(report), ...explainItems(report),
+    explainPredecessor(report), explainCutOff(report), ...explainItems(report),
   ]);
 }
 
@@ -128,5 +128,6 @@ export function reservationsOf(report) {
     const first = claim ? `${claim[0].toUpperCase()}${claim.slice(1)}.` : except ? `The proof does not cover ${except}.` : PLAIN_RESERVATIONS.get(f.code);
     return paragraphOf([first, ...basis]);
   });
-  return [explainCutOff(report), ...paragraphs, ...explainIssuer(report), ...explainItems(report)].flatMap((text) => text || []);
+  return [explainPredecessor(report), explainCutOff(report), ...paragraphs, ...explainIssuer(report), ...explainItems(report)]
+    .flatMap((text) => text || []);
 }

@@ -3,7 +3,7 @@
 import { ITEM, LOG } from "./batch.js";
 import { quoted } from "./content.js";
 import { OBSOLETE } from "./findings.js";
-import { batchOf } from "./format.js";
+import { batchOf, utc } from "./format.js";
 import { readName } from "./orders.js";
 import { lacksName } from "./receiptname.js";
 import { provedDate } from "./wordstrust.js";
@@ -43,6 +43,25 @@ export function explainIssuer(report) {
   ];
 }
 
+/**
+ * Returns the words after "on record" that name an earlier ledger, or "".
+ * @param {Report} report
+ */
+export function sayLedger({ v }) {
+  return v?.predecessor ? ` in the earlier ledger ${v.genesis?.name}` : "";
+}
+
+/** @param {Report} report */
+export function explainPredecessor({ v }) {
+  return v?.predecessor && `The receipt was checked against the earlier ledger ${v.genesis?.name}, whose genesis hash is `
+    + `${v.genesis?.hash}. Whoever has set up this page has named that ledger. The receipt shows nothing about a later one.`;
+}
+
+/** @param {Report} report */
+function asOfEnd({ facts }) {
+  return `as of ${utc(facts.ended ?? 0)}, when the ledger ended`;
+}
+
 /** @type {import("./wordscontent.js").ReceiptPhrases} */
 export const ISSUER_PHRASES = {
   wrong_sender: ({ detail: { key, name } }, { genesis, organisation, receipt }) => ({
@@ -60,6 +79,11 @@ export const ISSUER_PHRASES = {
   subject_unproved: ({ detail: why }, _, { demands: { subject = "" } }) => ({
     claim: `it is not proved that it has the name ${quoted(subject)}`,
     basis: ["Only a node that is up to date knows the name of an archive or a log.", why && `Here ${why}.`],
+  }),
+  predecessor: () => ({}), // the first line names the ledger
+  ledger_ended: (_f, _v, report) => ({
+    claim: `its status is ${asOfEnd(report)}`,
+    basis: ["Since then, nobody can replace or withdraw a record of that ledger, or report its key as stolen."],
   }),
   stolen: () => ({ claim: "its key was reported stolen for that time" }),
   withdrawn: () => ({ claim: "its issuer has withdrawn it" }),
@@ -106,8 +130,9 @@ function whyUnknown({ v, continued, facts: { blocks, lineage, later, unanswered 
   if (lineage?.fork) return "The node has an earlier branch of this log, so this one is not current.";
   if (continued) return "The node has a later batch than this receipt file, so check the newest copy to learn the status.";
   const why = unanswered ?? lineage?.failure ?? (blocks?.behind ? undefined : later?.failure);
+  const ledger = v?.predecessor ? `the earlier ledger ${v.genesis?.name}` : "its chain that is up to date";
   return "This page cannot know whether the issuer replaced or withdrew the record later"
-    + `${v?.organisation ? ", or reported its key as stolen" : ""}. Only a node of its chain that is up to date knows that.`
+    + `${v?.organisation ? ", or reported its key as stolen" : ""}. Only a node of ${ledger} knows that.`
     + (why ? ` Here ${why}.` : blocks?.behind ? ` This node may be out of date: ${blocks.behind}.` : "");
 }
 
@@ -118,8 +143,9 @@ function whyUnknown({ v, continued, facts: { blocks, lineage, later, unanswered 
 export function noticeOf(report) {
   const [status, c] = [report.status(), report.items];
   if (!status) return "";
-  const text = status === "current" ? "The node has no later record by which its issuer replaced or withdrew it."
+  let text = status === "current" ? "The node has no later record by which its issuer replaced or withdrew it."
     : status === "unknown" ? whyUnknown(report) : report.findings.filter((f) => OBSOLETE.includes(f.code)).map(whyObsolete).join(" ");
+  if (report.has("ledger_ended")) text += ` That is the status ${asOfEnd(report)}.`;
   if (c?.format === LOG) return `The status of a log is that of its last batch. ${text}`;
   return c?.leaf?.path === "" ? `The status of a line is that of its own batch. ${text}` : text;
 }

@@ -124,7 +124,7 @@ func (all *findings) passOn(v *record.BatchVerdict, about Finding, answered ...r
 		if about.said = v.Summary; f.Code != v.Code {
 			about.said = describeFurther(f.Code)
 		}
-		if !slices.Contains(answered, f.Code) {
+		if !slices.Contains(answered, f.Code) && f.Code != record.CodeLedgerEnded { // ledgerEnd says that once
 			all.add(f.Result, f.Code, about)
 		}
 	}
@@ -138,7 +138,7 @@ var precedence = []record.Code{
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
 	CodeLogMisnamed, CodeLogContinued, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent, CodeUnaccounted,
-	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeKeyBeganEarlier, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
+	CodeBegunInPeriod, record.CodeLedgerEnded, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeKeyBeganEarlier, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

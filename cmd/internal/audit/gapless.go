@@ -52,6 +52,7 @@ type export struct {
 	period  Period
 	asked   bool // Client is to confirm the blocks
 	revoked bool // the node has confirmed that the key can add nothing to the period
+	end     ledgerEnd
 	sent    []sent
 	foreign []string // the receipts of other keys
 	ignored []string
@@ -91,6 +92,7 @@ func Gapless(ctx context.Context, dir string, period Period, o job.VerifyOptions
 	e.askAboutRecords(ctx, inRange)
 	e.checkEnds(inRange)
 	e.checkAnchor()
+	e.end.checkPeriod(period, &e.findings)
 	return e.verdict(inRange), ctx.Err()
 }
 

@@ -16,6 +16,9 @@ func (e *export) compareWithNode(ctx context.Context) {
 		return
 	}
 	status, err := e.Client.Status(ctx)
+	if err == nil {
+		e.end = endOf(status)
+	}
 	var confirmed chain.Hash
 	for i := 0; err == nil && status.Final != nil && i < len(e.sent); i++ {
 		s := e.sent[i]

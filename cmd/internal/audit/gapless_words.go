@@ -67,7 +67,8 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 	case e.Policy == nil:
 		say("The file cannot show whether those validators had been replaced before, which only a node or witnesses can rule out.")
 	}
-	sentences = append(sentences, e.period.describe(e.revoked)...)
+	sentences = append(sentences, e.period.describe(e.revoked && !e.end.isKnown())...)
+	sentences = append(sentences, e.end.describe()...)
 	if v.Result == record.Valid && !e.period.Until.IsZero() {
 		say("The required period has %s.", count(v.InPeriod, "transaction"))
 	} else if v.Result == record.Valid && !e.period.Since.IsZero() {
@@ -83,7 +84,7 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 		say("Ask for a new export, which any node of the chain can make.")
 	}
 	if v.has(CodePeriodOpen) {
-		say("The key closes a period with any later transaction, which the export must include. If the key is revoked, a node can close it.")
+		say("The key closes a period with any later transaction, which the export must include. If the key is revoked or the ledger has ended, a node can close it.")
 	}
 	if v.Nonces != nil && v.Nonces.First > 0 {
 		say("The verdict says nothing about other keys, about the time before %s, or about the time after %s.", date(v.Since), date(v.Until))

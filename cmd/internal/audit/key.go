@@ -14,7 +14,7 @@ import (
 // keyState is a node's word on a key.
 type keyState struct {
 	sent    uint64 // transactions
-	revoked bool   // by a final block, so that the key can record nothing more
+	revoked bool   // by a final block or by the end of the ledger, so that the key can record nothing more
 }
 
 // askAboutKey fails if the node may lack the key's latest transactions.
@@ -35,6 +35,10 @@ func askAboutKey(ctx context.Context, node *client.Client, key chain.Address) (n
 		return none, err
 	}
 	state := keyState{sent: account.Nonce}
+	if status.Ended != nil {
+		state.revoked = true
+		return state, nil
+	}
 	if account.Organisation == "" || status.Final == nil {
 		return state, nil
 	}

@@ -96,6 +96,7 @@ type series struct {
 	silent       error  // why it has not
 	behind       string // why it lagged when the audit began, or ""
 	revoked      bool   // the node has closed the period, because the key can record no more
+	end          ledgerEnd
 	seed         maphash.Seed
 
 	outlines []*outline // in the order of their names
@@ -154,6 +155,7 @@ func (s *series) gather(ctx context.Context, receiptFile string) error {
 	}
 	s.running, s.key = running, cmp.Or(s.From, named, newest)
 	s.askAboutLag(ctx)
+	s.askAboutEnd(ctx)
 	if err := s.readLinks(ctx, loglink.FileName(running)); err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ func (s *series) check(ctx context.Context) {
 	s.checkOtherFiles()
 	s.checkUnplaced()
 	s.checkOtherKeys()
+	s.end.checkPeriod(s.Period, &s.findings)
 	if slices.ContainsFunc(s.findings, func(f Finding) bool {
 		return f.Code == CodeStartUnproved || f.Code == CodeEndUnproved || f.Code == CodeNoSuccessor
 	}) {
@@ -309,6 +310,7 @@ func (s *series) checkLast(ctx context.Context, end *link, isClosed bool) {
 	}
 	switch {
 	case isClosed:
+	case end != nil && s.end.isKnown() && s.endsWithItsKey(ctx, l): // The ledger has ended during a rotation.
 	case end != nil:
 		about.Since, about.Until = end.time, time.Time{}
 		s.add(record.NotProved, CodeNoSuccessor, about)

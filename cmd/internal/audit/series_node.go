@@ -80,6 +80,17 @@ func (s *series) askAboutLag(ctx context.Context) {
 	}
 }
 
+// askAboutEnd comes before the batches are listed, so that none can follow the list. If the node fails, the next
+// request shows that.
+func (s *series) askAboutEnd(ctx context.Context) {
+	if !s.hasNode() {
+		return
+	}
+	if status, err := s.Client.Status(ctx); err == nil && (s.Genesis == nil || s.Genesis.Genesis().Hash == status.Genesis) {
+		s.end = endOf(status)
+	}
+}
+
 // isFirm reports whether a record is in the chain for good, and is not a thief's. Only such a record can
 // make a series NOT VALID.
 func isFirm(e reconcile.Entry) bool { return e.Settled && e.StolenSince == 0 }

@@ -62,7 +62,7 @@ func (s *series) describe(f Finding) string {
 		return fmt.Sprintf("%s, %s: %s", f.Receipt, f.Lines.named("line"), f.said)
 	case f.IsPassedOn() && !f.Until.IsZero():
 		return fmt.Sprintf("%s, recorded%s: %s", f.log(), f.when(), f.said)
-	case f.IsPassedOn() || f.err != nil:
+	case f.IsPassedOn() || f.err != nil || f.Code == record.CodeLedgerEnded:
 		return describeShared(f)
 	}
 	switch f.Code {
@@ -228,8 +228,10 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	case s.Genesis != nil:
 		say("This depends on the genesis file of chain %s.", s.Genesis.Params.ChainID)
 	}
-	sentences = append(sentences, s.Period.describe(s.revoked && s.totals.Unaccounted == 0)...)
-	if s.revoked && s.totals.Unaccounted > 0 {
+	isRevoked := s.revoked && !s.end.isKnown()
+	sentences = append(sentences, s.Period.describe(isRevoked && s.totals.Unaccounted == 0)...)
+	sentences = append(sentences, s.end.describe()...)
+	if isRevoked && s.totals.Unaccounted > 0 {
 		say("The node confirms that the key is revoked, so check its successor for the time after that.")
 	}
 	if s.totals != nil {
@@ -260,7 +262,7 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 		say("Without a node, the files cannot show %s.", strings.Join(doubts, "; or "))
 	}
 	if v.has(CodePeriodOpen) {
-		say("Any later batch of the series closes a period, unless its lines are late or erased. If the key is revoked, a node can close it.")
+		say("Any later batch of the series closes a period, unless its lines are late or erased. If the key is revoked or the ledger has ended, a node can close it.")
 	}
 	if v.has(CodeLogContinued) {
 		say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.")

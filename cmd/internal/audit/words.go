@@ -53,6 +53,8 @@ func describeShared(f Finding) string {
 	switch {
 	case f.IsPassedOn():
 		return f.Receipt + ": " + f.said
+	case f.Code == record.CodeLedgerEnded:
+		return fmt.Sprintf("the ledger ended on %s, so it does not cover the time after that", date(f.Since))
 	case f.Code == record.CodeNodeSilent:
 		return fmt.Sprintf("the node could not be asked: %v", f.err)
 	}

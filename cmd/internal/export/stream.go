@@ -49,11 +49,13 @@ type Stream struct {
 	short    int       // rounds in which the node's chain has ended before After
 	checked  time.Time // when an idle round last asked whether the node is behind
 	waiting  bool      // Waiting was called, and the node has not been up to date since
+
+	last *client.LastBlock // if the node has said in the last round that the ledger has ended
 }
 
 // Run passes each record to take, exactly once, until ctx ends or take fails. It waits for a node that
 // has answered before. Its error matches ErrGivenUp if the node's chain lacks the last record that
-// the reader has, at the start or at any later time.
+// the reader has, at the start or at any later time. It returns nil after the last record of a ledger that has ended.
 func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 	status, err := s.Node.Status(ctx)
 	if err != nil {
@@ -79,6 +81,8 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 			return ctx.Err()
 		case takeErr != nil, err != nil && !client.MayPass(err):
 			return err
+		case err == nil && s.isComplete():
+			return nil
 		case err != nil && !failing:
 			s.waiting = false
 			s.wait(err.Error())
@@ -94,6 +98,11 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// isComplete reports whether the stream has searched the last block of an ended ledger.
+func (s *Stream) isComplete() bool {
+	return s.last != nil && s.searched.Block == s.last.Hash && s.searched.Index == math.MaxUint32
 }
 
 // listen signals when more blocks may be settled. It ends if the node refuses the events.
@@ -163,6 +172,7 @@ func (s *Stream) settledBlock(ctx context.Context) (chain.Cursor, error) {
 	if err != nil {
 		return chain.Cursor{}, err
 	}
+	s.last = status.Ended
 	if status.Final != nil {
 		return *status.Final, nil
 	}

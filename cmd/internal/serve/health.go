@@ -60,7 +60,12 @@ func (s *Server) health(ctx context.Context) client.Health {
 	_, longestBatch := s.aggregator.waiting()
 	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
 	health.Checks[0].Detail = describeFailover(s.cfg.Node.Failover())
-	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
+	if client.CodeOf(errWriter) == client.CodeLedgerEnded {
+		check("writer", false, "the ledger has ended: restart serve with a node of the next ledger")
+		health.Checks[1].Code = string(client.CodeLedgerEnded)
+	} else {
+		check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
+	}
 	check("journal", errJournal == nil, "free space on the disk of the data directory; if there is enough, the log of serve names a damaged file")
 	check("records", max(longest, longestBatch) < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
 	for _, e := range s.extensions {

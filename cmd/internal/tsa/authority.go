@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
@@ -142,6 +143,8 @@ func (a *authority) makeFinal(ctx context.Context, info []byte, claimed time.Tim
 	data, _ := record.File{Name: timestamp.InfoName, SHA256: sha256.Sum256(info), Size: uint64(len(info))}.Encode() // the name is UTF-8
 	receipt, err := a.record(ctx, data)
 	switch {
+	case client.CodeOf(err) == client.CodeLedgerEnded:
+		return nil, a.fail(err, timestamp.SystemFailure, "the authority's ledger has ended, so it issues no more time-stamps")
 	case err != nil && ctx.Err() == nil:
 		return nil, a.fail(err, timestamp.SystemFailure, "the authority cannot record the time-stamp; its log says why")
 	case err != nil:

@@ -168,7 +168,7 @@ func (b *Batcher) advance(ctx context.Context) error {
 	return nil
 }
 
-// record returns neither a receipt nor an error if the key is revoked. So the earlier batches get
+// record returns neither a receipt nor an error if EndsRecording holds. So the earlier batches get
 // their receipts before the log ends.
 func (b *Batcher) record(ctx context.Context, batch string) (r *chain.Receipt, err error) {
 	err = b.signer.do(ctx, func() (err error) {
@@ -183,8 +183,14 @@ func (b *Batcher) record(ctx context.Context, batch string) (r *chain.Receipt, e
 	return r, err
 }
 
+// EndsRecording reports whether an error means that no later batch can be recorded, because the key is revoked or the
+// ledger has ended.
+func EndsRecording(err error) bool {
+	return errors.Is(err, client.ErrRevoked) || client.CodeOf(err) == client.CodeLedgerEnded
+}
+
 func (b *Batcher) noteRevoked(err error) bool {
-	revoked := errors.Is(err, client.ErrRevoked)
+	revoked := EndsRecording(err)
 	if revoked {
 		b.revoked.Store(&err)
 	}

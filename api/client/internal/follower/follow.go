@@ -70,7 +70,7 @@ func Follow(ctx context.Context, s batchfile.Chain, logFile, receiptFile string,
 		switch {
 		case ctx.Err() != nil:
 			return w.result, context.Cause(ctx)
-		case errors.Is(err, safefile.ErrExists), errors.Is(err, safefile.ErrBusy), errors.Is(err, client.ErrRevoked), err != nil && w.result == nil && !isFull(err):
+		case errors.Is(err, safefile.ErrExists), errors.Is(err, safefile.ErrBusy), batchfile.EndsRecording(err), err != nil && w.result == nil && !isFull(err):
 			return w.result, err
 		case err == nil || time.Since(began) > time.Minute:
 			wait = 0
@@ -159,6 +159,9 @@ func (w *follower) recordOne(ctx context.Context) error {
 	w.warnOfWiderAccess()
 	t := &tail{catalog: w.catalog, look: w.look, text: newDigester()}
 	lost, err := w.copyLog(ctx, b, t, next)
+	if client.CodeOf(err) == client.CodeLedgerEnded && t.path != "" {
+		return fmt.Errorf("the first lines without a receipt are in %s: %w", t.path, err)
+	}
 	if err != nil {
 		return err
 	} else if w.result.Items == 0 {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
@@ -104,7 +103,7 @@ func (w *follower) recordLate(ctx context.Context, log *batchfile.Source, dated 
 func (w *follower) endLate(ctx context.Context) error {
 	late, e := w.late, w.late.entry
 	w.late = nil
-	if ctx.Err() != nil || isFull(late.err) || errors.Is(late.err, client.ErrRevoked) {
+	if ctx.Err() != nil || isFull(late.err) || batchfile.EndsRecording(late.err) {
 		return batchfile.CauseOr(ctx, late.err)
 	}
 	w.present.MarkLate(w.series.current().lateMark())

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// NOT VALID is an accusation, so a document in the place of the receipt must end as a mistake of usage.
+
+// verifyArgs refuses a second argument, and says which of the two belongs after --file.
+func verifyArgs(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) < 2:
+		return nil
+	case len(args) == 2 && !isReceiptFile(args[0]) && isReceiptFile(args[1]):
+		return swappedError(args[1], args[0])
+	}
+	return unexpectedArg(cmd, args[1])
+}
+
+func swappedError(receipt, document string) error {
+	return usagef("%s is the receipt, so it comes first, and the document follows --file: pass %s --file %s",
+		receipt, pathArgument(receipt), pathArgument(document))
+}
+
+// readHead returns the start of a regular file. It leaves pipes alone, which can be read only once.
+func readHead(path string) (head []byte, isRead bool) {
+	if info, err := os.Stat(path); err != nil || !safefile.IsFile(info.Mode()) {
+		return nil, false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, false
+	}
+	defer f.Close()
+	head, err = io.ReadAll(io.LimitReader(f, receiptfile.HeadBytes))
+	return head, err == nil
+}
+
+// isReceiptFile reports whether a path is that of a receipt of any kind, or of a folder of receipt files.
+func isReceiptFile(path string) bool {
+	newest, err := archive.Newest(path)
+	if err != nil {
+		return false
+	}
+	head, _ := readHead(newest)
+	return len(head) > 0 && receiptfile.Resembles(head)
+}
+
+// givenReceipt is what the user has passed as RECEIPT.
+type givenReceipt struct {
+	path  string
+	stdin io.Reader // nil unless path is "-"
+	head  bytes.Buffer
+}
+
+func newGivenReceipt(path string, stdin io.Reader) *givenReceipt {
+	g := &givenReceipt{path: path}
+	if path == "-" {
+		g.stdin = io.MultiReader(io.TeeReader(io.LimitReader(stdin, receiptfile.HeadBytes), &g.head), stdin)
+	}
+	return g
+}
+
+// isDocument reports whether RECEIPT is known to be something else than a receipt, even a damaged one.
+func (g *givenReceipt) isDocument() bool {
+	if g.stdin != nil {
+		return !receiptfile.Resembles(g.head.Bytes())
+	}
+	if info, err := os.Stat(g.path); err == nil && info.IsDir() {
+		return !isReceiptFile(g.path)
+	}
+	head, isRead := readHead(g.path)
+	return isRead && !receiptfile.Resembles(head)
+}
+
+// findSlip returns the mistake of usage that explains why a check has failed, or nil. found is nil if there is no
+// verdict, and an error has said why.
+func (g *givenReceipt) findSlip(ctx context.Context, o job.VerifyOptions, found *record.BatchVerdict) error {
+	isDocument := g.isDocument()
+	if o.Content == nil && isReceiptFile(o.Path) && (isDocument || g.isValidIfSwapped(ctx, o)) {
+		return swappedError(o.Path, g.path)
+	}
+	if found == nil || !isDocument {
+		return nil
+	}
+	name := g.path
+	if g.stdin != nil {
+		name = "standard input"
+	}
+	return usagef("cannot check %s: it is not a receipt, so pass the file that lp2pnode record --receipt wrote, and the document with --file", name)
+}
+
+// isValidIfSwapped covers a document that looks like a receipt, or is one.
+func (g *givenReceipt) isValidIfSwapped(ctx context.Context, o job.VerifyOptions) bool {
+	if _, isFile := readHead(g.path); !isFile || g.stdin != nil {
+		return false
+	}
+	receipt := o.Path
+	o.Path = g.path
+	o.Current = false // The swap is a slip even if the record has been replaced since.
+	swapped, err := job.Verify(ctx, receipt, o)
+	return err == nil && swapped.Result == record.Valid
+}
