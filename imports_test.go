@@ -38,7 +38,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/records/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
 	{"internal/records/logname", "reads the names of rotated logs, as pure functions", "internal/records/loglink"},
 	{"internal/records/timestamp", "requests, tokens and replies of RFC 3161", ""},
-	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/records/checkpoint internal/records/loglink internal/records/packed internal/records/timestamp"},
+	{"internal/records/signedfor", "finds the chain for which a transaction is signed", "chain"},
+	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/records/checkpoint internal/records/loglink internal/records/packed internal/records/timestamp internal/records/signedfor"},
 	{"internal/records/logdata", "recognises the transactions of a log", "chain/record internal/records/loglink"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"internal/wiring", "connects the node's parts without adding to their public API", "chain"},
@@ -104,10 +105,10 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/apilist", "lists of the addresses and tokens of nodes", ""},
 	{"api/client/internal/failover", "chooses which of several nodes a client uses", "chain internal/chainview"},
 	{"api/client/internal/receiptcheck", "verifies the signatures in the receipts that a writer gets", "chain chain/canonical"},
-	{"api/client", "the HTTP API for Go programs", "api/client/internal/failover api/client/internal/receiptcheck internal/apitransport internal/chainview internal/apilist api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata internal/envproxy"},
+	{"api/client", "the HTTP API for Go programs", "api/client/internal/failover api/client/internal/receiptcheck internal/apitransport internal/chainview internal/apilist api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata internal/envproxy internal/ending"},
 	{"api/client/internal/logchain", "asks a node about the batches of a log", "api/client chain chain/record"},
 	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
-	{"internal/records/receiptfile", "finds the kind of a receipt, and the receipt files of a series", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp internal/records/loglink internal/safefile"},
+	{"internal/records/receiptfile", "finds the kind of a receipt, and the receipt files of a series", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp internal/records/loglink internal/safefile chain/input"},
 	{"api/client/internal/batchfile", "writes receipt files, and records the lines of one log in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/signer internal/records/logname internal/records/receiptfile"},
 	{"api/client/internal/follower", "records a log through its rotations, and signs the links between its files", "api/client api/client/internal/batchfile chain chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/records/logname internal/records/receiptfile"},
 	{"api/client/archive", "records and verifies directories and logs in batches", "chain chain/input chain/record internal/safefile internal/records/walk api/client/internal/batchfile api/client/internal/follower"},
@@ -117,7 +118,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
 	{"internal/records/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/records/checkpoint internal/safefile internal/envproxy"},
 	{"internal/userdir", "the user's data directories", "chain/input internal/safefile"},
-	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/records/checkpoint internal/records/checkpoint/tiles internal/records/packed internal/records/prooffile internal/records/receiptfile internal/safefile internal/records/timestamp internal/userdir internal/records/walk internal/records/recordkind"},
+	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/records/checkpoint internal/records/checkpoint/tiles internal/records/packed internal/records/prooffile internal/records/receiptfile internal/safefile internal/records/timestamp internal/userdir internal/records/walk internal/records/recordkind internal/records/signedfor"},
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain internal/ending"},
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "internal/problems api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
@@ -135,7 +136,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"cmd/internal/serve/keytable", "the gateway's finished request keys, in sorted tables on disk", "chain internal/safefile"},
 	{"cmd/internal/serve", "records by HTTP with one writer's key", "cmd/internal/serve/keytable api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/records/loglink internal/safefile internal/records/sendhook internal/token internal/logqueue internal/certlife internal/tlsfile"},
 	{"cmd/internal/singleblock", "mines one block on the chain of a node", "api/client chain miner"},
-	{"cmd/internal/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile cmd/internal/serve internal/records/timestamp internal/certlife"},
+	{"cmd/internal/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile cmd/internal/serve internal/records/timestamp internal/certlife api/client"},
 	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/record"},
 	{"cmd/internal/audit/pairing", "decides which file is which log of a series, as a pure function", "internal/records/loglink internal/records/logname"},
 	{"cmd/internal/audit/reconcile", "balances the batches of an organisation against those that an auditor holds, as a pure function", "chain"},
@@ -167,7 +168,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "cmd/internal/audit/reconcile", "cmd/internal/locate", "node/internal/condition", "node/internal/health", "internal/problems", "internal/sigsum"}
+	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "internal/records/signedfor", "cmd/internal/audit/pairing", "cmd/internal/audit/reconcile", "cmd/internal/locate", "node/internal/condition", "node/internal/health", "internal/problems", "internal/sigsum"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -88,6 +88,9 @@ type Config struct {
 	Token string
 	// Auth says whether reading needs a token: Token, that of the data directory, or a reading token.
 	Auth Auth
+	// Predecessors are the genesis files of earlier ledgers. The API serves them, and the web UI checks their
+	// receipts against them.
+	Predecessors []chain.Params
 }
 
 // Server is the API of one node. It is safe for concurrent use.
@@ -106,7 +109,7 @@ func New(n *node.Node, cfg Config) *Server {
 	mux := http.NewServeMux()
 	s := newServer(cfg, mux)
 	s.access.protect(n, cfg.Auth)
-	addRoutes(mux, n, s.log)
+	addRoutes(mux, n, s.log, cfg.Predecessors...)
 	s.metrics.MustRegister(warningMetrics{&handlers{node: n, log: s.log}, s.access.reading})
 	web.Register(mux)
 	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},

@@ -83,6 +83,8 @@ func (f field) show(s string) string {
 		v, _ = input.Number(s)
 	case kindList:
 		v = append([]string{}, input.List(s)...)
+	case kindFiles:
+		v = splitFiles(s)
 	}
 	var b strings.Builder
 	_ = newEncoder(&b).Encode(v) // it cannot fail for these types
@@ -146,7 +148,7 @@ type flagValue struct {
 
 // Set implements pflag.Value. The value is checked when all are known.
 func (f *flagValue) Set(s string) error {
-	if f.kind == kindList && f.given != nil {
+	if (f.kind == kindList || f.kind == kindFiles) && f.given != nil {
 		s = *f.given + "," + s
 	}
 	f.given = &s
@@ -241,6 +243,8 @@ func (s *settings) clean(values map[string]value) map[string]error {
 			clean = firstOf(cleanUint)
 		case row.kind == kindList:
 			clean = cleanList
+		case row.kind == kindFiles:
+			clean = func(string) (string, error) { return s.cleanFiles(v) }
 		case row.arg == "DIR" || row.arg == "FILE":
 			clean = func(path string) (string, error) { return s.env.cleanSettingPath(path, v.source) }
 		}

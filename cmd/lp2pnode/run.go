@@ -111,6 +111,7 @@ func (s *service) run(ctx context.Context, address *apiAddress) error {
 	if o := s.options; address != nil {
 		server := api.New(s.node, api.Config{
 			Logger: s.log.Logger, Hosts: o.apiHosts, CORSOrigins: o.access.origins, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth,
+			Predecessors: o.predecessors,
 		})
 		g.Go(func() error {
 			defer address.Close() // before the node closes, because its requests use the node too

@@ -49,6 +49,8 @@ type options struct {
 	logLevel    slog.Level
 	logFormat   string // "auto", "human", "text" or "json"
 
+	predecessors []chain.Params
+
 	configFile       string // --config
 	configDir        string // of the configuration file, or ""
 	writtenDir       string // the data directory as the user has written it
@@ -86,6 +88,7 @@ func (o *options) settings() []setting {
 		{"node-key-agent", "KEY", "", "Keep the node key in ssh-agent instead of the data directory. Give its fingerprint, comment or address. The node remembers the key, and finds the agent through SSH_AUTH_SOCK.", text(o.setNodeKeyAgent)},
 		{"ephemeral", "", "false", "Keep everything in memory, and listen on free ports.", boolean(&o.ephemeral)},
 		{"genesis", "FILE", "", "Initialize a new data directory with this genesis file instead of the built-in chain lan.", text(o.setGenesis)},
+		{"predecessor", "GENESIS", "", "Name the genesis file of an earlier ledger, so that the web UI can check the receipts of that ledger. Repeat the flag for each earlier ledger.", field{kindFiles, o.setPredecessors}},
 		{"share-genesis", "", "true", "Hand out the genesis file, so that a new node needs only this node's address. A node never does so if it admits only members, requires a token for reading, or has a chain with organisations.", boolean(&n.ShareGenesis)},
 		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. Get the hash of a recently finalized block from a source that you trust.", text(o.setTrust)},
 		{"name", "NAME", "", "Give the node a name of up to 32 bytes. It is shown to peers, and appears in the node's blocks unless --block-data is set.", text(o.setName)},
