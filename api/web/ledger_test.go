@@ -23,6 +23,8 @@ import (
 
 var founders = []string{"north", "east", "south", "west"}
 
+const firstNodeKey = 40 // the seed of north's node key in startLedger; the other founders have the next ones
+
 // startLedger starts a validator for each of the founders, and has them adopt rules 2. The administrator of founder i has
 // the seed i+1.
 func startLedger(t *testing.T) (nodes []*liveNode) {
@@ -32,7 +34,9 @@ func startLedger(t *testing.T) (nodes []*liveNode) {
 	p.Organisations = map[string]chain.Address{}
 	var configs []node.Config
 	for i, name := range founders {
-		cfg, address := validatorConfig(t, name)
+		key, address := keyOf(firstNodeKey + byte(i))
+		cfg := producerConfig(t, name)
+		cfg.NodeSigner = key
 		configs = append(configs, cfg)
 		p.Validators[address] = 1
 		_, p.Organisations[name] = keyOf(byte(i + 1))

@@ -30,14 +30,21 @@ const (
 	eastAdmin
 )
 
-// validatorConfig returns the settings of a validator without its chain, and its address.
-func validatorConfig(t testing.TB, name string) (node.Config, chain.Address) {
+// producerConfig returns the settings of a node that produces blocks, without its chain and its key.
+func producerConfig(t testing.TB, name string) node.Config {
 	t.Helper()
 	cfg := nodetest.Config()
 	cfg.Params, cfg.Agent, cfg.FS, cfg.Mine, cfg.MineEmpty = params(), "lp2pnode/1.0 "+name, vfs.NewMem(), true, false
 	if err := cfg.FS.MkdirAll("/lp2pnode", 0o700); err != nil {
 		t.Fatal(err)
 	}
+	return cfg
+}
+
+// validatorConfig returns the settings of a validator without its chain, and its address.
+func validatorConfig(t testing.TB, name string) (node.Config, chain.Address) {
+	t.Helper()
+	cfg := producerConfig(t, name)
 	me, err := node.Address(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ func TestPageShowsAVoteThatWaitsForTheOperator(t *testing.T) {
 	n := newConsortium(t)
 	n.receipt(n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", seedOf(eastAdmin)))).ID())
 	b.open(n.url)
+	b.openDetails()
 	b.awaitText("#health", "A vote waits for you, to admit east")
 	b.awaitText("#health .fix", "lp2pnode approve LINE")
 	if !eval[bool](b, `document.querySelector("#health .vote").checkVisibility()`) {

@@ -56,22 +56,21 @@ export function nodeSummary(st) {
 }
 
 /**
- * Returns the diagnosis. If several problems in a row have the same advice, only the last one shows it.
- * @param {Status} st @param {Problem[]} found
+ * Returns what the operator needs to know. If several problems in a row have the same advice, only the last one shows it.
+ * @param {Status} st @param {Validators | null} validators
  */
-function diagnosis(st, found) {
-  return [
-    ...found.map(({ code, text, fix }, i) =>
-      h("li", { "data-code": code }, text, " ", fix !== found[i + 1]?.fix && h("span", { class: "fix" }, fix))),
-    ...st.cut_off && !st.ended ? [h("li", { class: "cutoff", "data-code": st.cut_off_code },
-      `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`)] : [],
-  ];
-}
-
-/** @param {string} tag @param {Status} st */
-function waitingVotes(tag, { waiting_votes: votes = [], ended }) {
-  return (ended ? [] : votes).map((v) =>
-    h(tag, { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || ""))));
+function diagnosis(st, validators) {
+  const found = problems(st, validators);
+  const advice = (/** @type {string} */ fix) => h("span", { class: "fix" }, fix);
+  const items = found.map(({ code, text, fix }, i) => h("li", { "data-code": code }, text, " ", fix !== found[i + 1]?.fix && advice(fix)));
+  if (st.cut_off && !st.ended) {
+    items.push(h("li", { class: "cutoff", "data-code": st.cut_off_code },
+      `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`));
+  }
+  for (const vote of st.waiting_votes ?? []) {
+    items.push(h("li", { class: "vote" }, sentence(vote.detail), " ", advice(sentence(vote.fix || ""))));
+  }
+  return items;
 }
 
 /**
@@ -88,16 +87,14 @@ function headline(words, rest) {
  */
 function summaryOf(st, validators) {
   const { recording, words } = impactOf(st, validators);
+  const items = diagnosis(st, validators);
+  const details = items.length > 0 && h("details", {}, h("summary", {}, "Details"), h("ul", {}, items));
   if (words === "") {
-    const votes = waitingVotes("p", st);
-    return { tone: votes.length > 0 ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", nodeSummary(st)), ...votes] };
+    const rest = st.waiting_votes?.length ? "A vote waits for this node’s operator." : nodeSummary(st);
+    return { tone: details ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", rest), details] };
   }
-  const items = [...diagnosis(st, problems(st, validators)), ...waitingVotes("li", st)];
   const isCalm = recording === "ended" && !st.problems?.length;
-  return {
-    tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy",
-    parts: [headline(words), items.length > 0 && h("details", {}, h("summary", {}, "Details"), h("ul", {}, items))],
-  };
+  return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words), details] };
 }
 
 const NO_ANSWER = "This node does not answer, so you cannot check or record documents here until it is back.";

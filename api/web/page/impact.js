@@ -139,7 +139,7 @@ function doubtOf(st, all, codes) {
  */
 export function impactOf(st, validators) {
   if (st.ended) {
-    const rest = st.problems?.length ? "this node has a problem, so it may fail to check its records" : "its records can still be checked";
+    const rest = st.problems?.length ? "this node needs its operator’s attention" : "its records can still be checked";
     return { recording: "ended", words: `This ledger ended on ${clock(st.ended.timestamp).split(" ")[0]}, and ${rest}.` };
   }
   const all = statesOf(validators);

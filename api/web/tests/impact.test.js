@@ -111,7 +111,7 @@ test("a ledger that has ended raises no alarm about validators", () => {
   const all = validators(OWN, OFF, OFF, OFF, { ...OFF, address: END, power: 2 });
   assert.deepEqual(impactOf(st, all), { recording: "ended", words: "This ledger ended on 2031-01-09, and its records can still be checked." });
   assert.deepEqual(problems(st, all), []);
-  assert.match(impactOf({ ...st, ...status(["store_damaged"]) }, all).words, /ended on 2031-01-09, and this node has a problem/);
+  assert.match(impactOf({ ...st, ...status(["store_damaged"]) }, all).words, /ended on 2031-01-09, and this node needs/);
 });
 
 test("the keyless validator is no member, but its power counts", () => {
