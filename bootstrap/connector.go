@@ -104,7 +104,9 @@ type Connector struct {
 	refusals   map[string]refusalReport // by the text of the entry
 
 	aloneSince, aloneReported time.Time // zero while a peer is connected
-	announcedReported         time.Time // when an announced peer was last reported as unreachable
+
+	rejectionReported bool      // a warning has said that a remembered peer rejects this node
+	announcedReported time.Time // when an announced peer was last reported as unreachable
 }
 
 // New reads the peer book. It does not dial.

@@ -240,6 +240,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	p.running = false
 	if err == nil || c.connected(p.ID) {
 		p.connected, p.Seen, p.problem, p.fix = now, now, "", ""
+		p.unanswered++
 		c.pollSoon()
 		return
 	}

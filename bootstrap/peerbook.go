@@ -70,6 +70,7 @@ type knownPeer struct {
 	source     peer.ID        // that suggested it; "" if none did
 	problem    string         // why the last dial failed; "" if it did not
 	fix        string         // what to do about problem, if that is something particular
+	unanswered int            // dials that have succeeded since the last handshake
 	attempts   `json:"-"`
 }
 
@@ -214,6 +215,7 @@ func (b *peerBook) recordHandshake(at peerInfo, now time.Time) *knownPeer {
 	}
 	b.changed = b.changed || p.Subnet != at.subnet || at.dialled && !p.Dialled
 	p.hints, p.problem, p.fix = nil, "", ""
+	p.unanswered = 0
 	p.Seen, p.Subnet, p.Dialled = now, at.subnet, p.Dialled || at.dialled
 	return p
 }

@@ -10,12 +10,21 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 const (
 	closesProblem = "the last connection lasted only seconds"
 	closesFix     = "if that repeats, read its log; if its network admits only members, ask the owner for an invitation, which lp2pnode invite prints, and pass that to lp2pnode join"
+
+	rejectsProblem = "it answers, but closes each connection before the handshake, as a member does with a node that is not on its list"
+	rejectsFix     = "if its network admits only members, " + problems.NewInvitation + "; " + problems.OlderList + "; otherwise read its log"
 )
+
+// rejects reports whether a peer has accepted several connections in a row, and closed each before the handshake.
+// It may have completed handshakes earlier, as with a member that has since been removed.
+func (p *knownPeer) rejects() bool { return p.problem == "" && p.unanswered >= manyFailures }
 
 // entryOf returns the first entry that leads to a peer, or nil.
 func (c *Connector) entryOf(id peer.ID) *entryState {
@@ -83,9 +92,8 @@ func (c *Connector) addressOf(p *knownPeer) string {
 
 // reportClosing warns of a peer that has accepted several connections, and closed each before the handshake.
 func (c *Connector) reportClosing(p *knownPeer, now time.Time) {
-	keepsClosing := p.problem == "" && p.failures >= manyFailures
-	if keepsClosing && !p.handshaked {
-		c.reportRefusal(p, closesProblem, closesFix, now)
+	if p.rejects() {
+		c.reportRefusal(p, rejectsProblem, rejectsFix, now)
 	}
 }
 

@@ -126,6 +126,7 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 			c.log.Info("a peer is connected again")
 		}
 		c.aloneSince, c.aloneReported = time.Time{}, time.Time{}
+		c.rejectionReported = false
 		return
 	}
 	if c.aloneSince.IsZero() {
@@ -139,9 +140,16 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	if latest.fix == signerFix {
 		state.fix = signerFix
 	}
+	if latest.rejects() {
+		state.reason = rejectsProblem
+		state.fix = rejectsFix
+	}
 	c.isolation.Store(&state)
 	warns := !c.HasEntries() && !c.cfg.MayBeAlone // an entry has its own warning
-	if warns && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) {
+	isNews := latest.rejects() && !c.rejectionReported && c.entryOf(latest.ID) == nil
+	isDue := c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport
+	if warns && isDue || isNews {
+		c.rejectionReported = c.rejectionReported || latest.rejects()
 		c.aloneReported = now
 		c.log.Warn("no remembered peer reached, trying again", "remembered", state.remembered, "error", state.reason, "fix", state.fix)
 	}

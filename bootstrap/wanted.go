@@ -144,13 +144,16 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	switch {
 	case m.Addr == nil && !p.configured:
 		m.Error, m.Fix, m.Next = "no connected peer knows its address", "check that it runs, or give its address with --bootstrap", c.validators.next
+	case p.rejects():
+		m.Error = rejectsProblem
+		m.Fix = rejectsFix
 	case m.Error == "" && p.failures > 0:
 		m.Error, m.Fix = closesProblem, closesFix
 	case p.fix != "":
 	case m.Source == SourceMDNS:
 		m.Fix = announcedFix
 	case m.Source == SourceRemembered:
-		m.Fix = fmt.Sprint("if it has left for good, run lp2pnode peers forget ", p.ID)
+		m.Fix = fmt.Sprint("if it has moved, give a current address with --bootstrap; if it has left for good, run lp2pnode peers forget ", p.ID)
 	}
 	return m
 }

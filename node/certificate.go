@@ -13,7 +13,7 @@ import (
 // returns the certificates that clients get now, at least one and the server's own first, and must be safe for
 // concurrent use. Call MonitorCertificate at most once, before the node runs or its API answers.
 func (n *Node) MonitorCertificate(current func() []*x509.Certificate) {
-	for _, cause := range []condition.Cause{condition.CertificateExpiring, condition.CertificateExpired} {
+	for _, cause := range []condition.Cause{condition.CertificateExpiring, condition.CertificateExpired, condition.CertificateTooEarly} {
 		n.conditions[cause] = func() string {
 			if p := certlife.Check(current(), n.cfg.Now()); p.Code == cause.Row().Code {
 				return p.Detail
@@ -25,5 +25,5 @@ func (n *Node) MonitorCertificate(current func() []*x509.Certificate) {
 	n.metrics.registry.MustRegister(prometheus.NewGaugeFunc(options, func() float64 { return float64(certlife.End(current()).Unix()) }))
 }
 
-// withoutCertificate is the probe of both causes until MonitorCertificate replaces it.
+// withoutCertificate is the probe of those causes until MonitorCertificate replaces it.
 func withoutCertificate() string { return "" }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/hashlimit"
 )
@@ -20,7 +21,7 @@ func (n *Node) limitNewcomer(sealer miner.Sealer) miner.Sealer {
 	}
 	n.hashLimit = hashlimit.New(hashlimit.Config{
 		Sealer: limitable, Params: cfg.Params, Store: n.store, Self: n.key.address,
-		FS: cfg.FS, Path: cfg.path(hashlimit.FileName), Logger: n.log,
+		FS: cfg.FS, Path: cfg.path(hashlimitfile.Name), Logger: n.log,
 		PeerHeight: n.greatestPeerHeight, PeerLimit: n.askPeerLimit,
 	})
 	return n.hashLimit
@@ -54,4 +55,12 @@ func (n *Node) askPeerLimit(ctx context.Context) (limit float64) {
 		}
 	}
 	return limit
+}
+
+// ownHashLimit returns the limit that the miner has given itself, or 0.
+func (n *Node) ownHashLimit() float64 {
+	if n.hashLimit == nil {
+		return 0
+	}
+	return n.hashLimit.Limit()
 }

@@ -34,3 +34,8 @@ func (n *Node) ForgetPeers(ctx context.Context, id peer.ID) ([]peer.ID, error) {
 	}
 	return n.connector.Forget(ctx, id)
 }
+
+// hasOtherValidator reports whether the chain has a validator besides this node.
+func (n *Node) hasOtherValidator() bool {
+	return slices.ContainsFunc(n.validatorIDs(), func(id peer.ID) bool { return id != n.host.ID() })
+}

@@ -51,7 +51,8 @@ func (n *Node) Usage() Usage {
 
 // Notes returns what an operator should plan for, although nothing is wrong yet.
 func (n *Node) Notes() []Check {
-	return checksOf(health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()}))
+	disk := health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()})
+	return checksOf(append(disk, health.OwnHashLimit(n.ownHashLimit())...))
 }
 
 // usageWatch has the last samples of the chain. It is safe for concurrent use.
@@ -60,6 +61,8 @@ type usageWatch struct {
 	hour atomic.Pointer[usage.Sample] // nil unless the disk is filling within a week
 
 	isAsked atomic.Bool // measureFirst has run
+
+	limits chainLimits
 }
 
 // run measures again whenever the chain has grown, and each hour, until ctx ends.

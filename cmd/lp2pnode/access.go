@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
@@ -66,7 +67,11 @@ func (a *accessOptions) checkCertificate() (expires time.Time, _ error) {
 	if cert == nil {
 		return expires, err
 	}
-	if p := cert.Problem(); p.Code != "" {
+	p := cert.Problem()
+	if p.Code == certlife.CodeNotYetValid {
+		return cert.Expires(), fmt.Errorf("%s: %w", a.certFile, p)
+	}
+	if p.Code != "" {
 		return cert.Expires(), fmt.Errorf("the certificate in %s needs to be renewed: %w", a.certFile, p)
 	}
 	return cert.Expires(), nil

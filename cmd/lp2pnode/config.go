@@ -11,10 +11,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -27,6 +29,7 @@ func newConfig(c *cli) *cobra.Command {
 Flags take precedence over LP2P_* environment variables, which take precedence over the file.`,
 		Example: "  lp2pnode config --config node.toml\n  lp2pnode config check node.toml",
 	}, func(context.Context, []string) error {
+		c.options.showOwnHashLimit()
 		var list []configEntry
 		for _, row := range c.settings.table {
 			v := c.options.values[row.name]
@@ -56,6 +59,14 @@ Flags take precedence over LP2P_* environment variables, which take precedence o
 			return c.showf(fields{"file": args[0], "valid": true}, "%s is valid%s\n", args[0], remark)
 		},
 	}))
+}
+
+// showOwnHashLimit puts the limit that the miner has given itself in place of the default of max-hashrate.
+func (o *options) showOwnHashLimit() {
+	limit := hashlimitfile.Saved(vfs.Default, o.node.DataDir, o.node.Params)
+	if limit > 0 && o.node.MatchHashrate {
+		o.values["max-hashrate"] = value{fmt.Sprintf("%.0f", limit), fromDefault, hashlimitfile.Name}
+	}
 }
 
 // configEntry is a setting in the output of the config command.
@@ -128,6 +139,7 @@ type settings struct {
 	warnings *nodeWarnings // of the clients that the options make
 	memory   uint64        // bytes that this process may use
 	location location      // set by locate
+	earlyAPI *apiAddress   // set by openEarlyAPI, or nil
 }
 
 func newSettings(env environment) *settings {
@@ -269,6 +281,7 @@ func (s *settings) options(names ...string) (*options, error) {
 		return nil, err
 	}
 	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values, warnings: s.warnings, location: s.location}
+	o.earlyAPI = s.earlyAPI
 	o.configFile = s.config
 	o.configDir = s.base
 	o.writtenDir = values["data-dir"].text

@@ -21,6 +21,7 @@ func (p *participant) apply(ctx context.Context, token invite.Token) error {
 	if err := join(ctx, p.cli, token, p.mayApply); err != nil {
 		return err
 	}
+	o.reportActivity("preparing the keys of the organisation")
 	params, _ := chainIn(o.node.DataDir)
 	line, err := p.prepareApplication(ctx, params)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os/exec"
 	"runtime"
@@ -15,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/lab"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 func newLab(c *cli) *cobra.Command {
@@ -80,6 +82,13 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 	if listener == nil && steps == nil {
 		return usagef("a lab needs its web UI: pass an address with --api")
 	}
+	var startup *httpguard.Startup
+	if listener != nil {
+		startup = httpguard.ServeStartup(ctx, listener, httpguard.StartupConfig{
+			Activity: "starting the nodes of the lab", Quiet: httpguard.UsualStart, Logger: slog.New(slog.DiscardHandler),
+		})
+		defer startup.Close()
+	}
 	l, err := lab.New(cfg)
 	if err != nil {
 		return asUsage(err)
@@ -94,7 +103,10 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 	if listener != nil {
 		first := l.First()
 		server := api.New(first, api.Config{Token: first.APIToken(), Extend: func(mux *http.ServeMux) { l.Register(ctx, mux) }})
-		g.Go(func() error { return server.Serve(ctx, listener) })
+		g.Go(func() error {
+			defer startup.Close() // before the lab closes, because its requests use the nodes too
+			return server.Serve(ctx, startup.HandOver(ctx, server))
+		})
 		page := "http://" + reachable(listener.Addr().String()) + "/#/lab"
 		if c.out.width > 0 && steps == nil {
 			_ = browse(c.env, page) // if it fails, the next line says what to do

@@ -161,6 +161,12 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }}"
           description: "`lp2pnode status` says what fills it, and what to do."
+      - alert: LimitNear
+        expr: lp2pnode_problem{code="limit_near"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used four fifths of a limit"
+          description: "lp2pnode_limit_used_ratio names the limit, and `lp2pnode doctor` says what to do."
       - alert: TLSCertificateExpiring
         expr: lp2pnode_problem{code="tls_expiring"} == 1
         labels: {severity: warning}
@@ -171,12 +177,12 @@ groups:
         expr: lp2pnode_check_ok{check="tls"} == 0
         labels: {severity: critical}
         annotations:
-          summary: "clients refuse the expired TLS certificate of {{ $labels.instance }}"
-          description: Renew the files of --tls-cert and --tls-key, which are reloaded without a restart.
+          summary: "clients refuse the TLS certificate of {{ $labels.instance }}"
+          description: It has expired, or is not valid yet. Check the clock, and renew the files of --tls-cert and --tls-key, which are reloaded without a restart.
       - alert: NodeNeedsAttention
         # It covers each code that no alert above does, including those of later releases.
         expr: |
-          lp2pnode_problem{code!~"no_peers|group_open|no_member_list|future_tip|no_blocks|catching_up|disk_low|writes_paused|clock_wrong|store_(damaged|refetching|incomplete|wrong|unreadable)|conflict|needs_upgrade|awaits_trust|not_voting|validators_missing|cut_off|validator_clocks|late_blocks|no_final_block|records_left_out|validator_contradicts|conflicting_blocks|disk_filling|tls_expiring|tls_expired"} == 1
+          lp2pnode_problem{code!~"no_peers|group_open|no_member_list|future_tip|no_blocks|catching_up|disk_low|writes_paused|clock_wrong|store_(damaged|refetching|incomplete|wrong|unreadable)|conflict|needs_upgrade|awaits_trust|not_voting|validators_missing|cut_off|validator_clocks|late_blocks|no_final_block|records_left_out|validator_contradicts|conflicting_blocks|disk_filling|limit_near|tls_expiring|tls_expired|tls_not_yet_valid"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -212,7 +218,7 @@ groups:
           description: Its process has ended, or a check fails. /readyz names the check, and the log says why.
       - alert: ServeCertificateExpiring
         # Once it has expired, ServeNotReady fires too.
-        expr: lp2pnode_serve_tls_certificate_expiring == 1 or lp2pnode_serve_tls_certificate_expired == 1
+        expr: lp2pnode_serve_tls_certificate_expiring == 1 or lp2pnode_serve_tls_certificate_expired == 1 or lp2pnode_serve_tls_certificate_not_yet_valid == 1
         labels: {severity: warning}
         annotations:
           summary: "the TLS certificate of the gateway {{ $labels.instance }} needs to be renewed"

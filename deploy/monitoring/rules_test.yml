@@ -446,6 +446,18 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="TimeStampCertificateInvalid", instance="a:9474"}', value: 1}
+  - name: LimitNear
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_problem{instance="a:9471", job="lp2pnode", code="limit_near"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="LimitNear", instance="a:9471"}', value: 1}
   - name: TLSCertificateExpiring
     interval: 1m
     input_series:

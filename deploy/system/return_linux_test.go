@@ -93,4 +93,24 @@ func TestMemberThatWasAwayComesBack(t *testing.T) {
 		status := sleeper.Status()
 		return status.Peers > 0 && string(status.Owner) == ownerID
 	})
+
+	sleeperID := sleeper.Status().PeerID
+	sleeper.Stop()
+	at(owner, "", "member remove "+sleeperID)
+	const removal = "(?s)a node that is not on its list.*new invitation"
+	doctor := "doctor --mdns=false --api 127.0.0.1:0 --data-dir " + sleeper.Dir + " --listen " + sleeper.Args[1]
+	operator.run(1, removal, doctor)
+	operator.run(1, removal, doctor+" --bootstrap "+owner.Args[1])
+	requireRemoval := func(p *process) {
+		p.await("the removal in the log", func() bool { return regexp.MustCompile(removal).MatchString(p.Log()) })
+		awaitPage(t, strings.TrimPrefix(p.API.URL(), "http://"), "/v1/discovery", "not on its list")
+		at(p, removal, "peers")
+		operator.run(1, removal, "doctor --mdns=false --data-dir "+p.Dir)
+		p.Stop()
+	}
+	sleeper.run()
+	requireRemoval(sleeper)
+	requireRemoval(comeBack(sleeper, owner))
+	join(sleeper, invite(owner))
+	operator.run(0, "admits this node", doctor)
 }

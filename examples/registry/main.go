@@ -115,10 +115,6 @@ func ownChain(ctx context.Context, dir string) *client.Client {
 func serve(ctx context.Context, c *client.Client, dir, listen string, access app.HandlerConfig) {
 	a := must(app.Open(ctx, c, app.Config{Name: "registry", Apply: apply, Dir: filepath.Join(dir, "state")}))
 	go func() { log.Print(a.Run(ctx)) }() // the node goes on
-	log.Print("catching up with the chain")
-	if err := a.Sync(ctx); err != nil { // until then, names that have an owner would look free
-		log.Fatal(err)
-	}
 	path := filepath.Join(dir, "owner.key")
 	if err := newfile.Write(path, []byte(keys.Generate().Text()), 0o600); err != nil && !errors.Is(err, newfile.ErrExists) {
 		log.Fatal(err)
@@ -126,7 +122,7 @@ func serve(ctx context.Context, c *client.Client, dir, listen string, access app
 	key, listener := must(keys.Decode(must(os.ReadFile(path)), keys.Passphrase{})), must(net.Listen("tcp", listen))
 	fmt.Printf("listening on http://%s as %s\n", listener.Addr(), key.Address())
 	access.Extend = func(mux *http.ServeMux) { addRoutes(mux, a, key) }
-	log.Fatal(a.Serve(ctx, listener, access))
+	log.Fatal(a.Serve(ctx, listener, access)) // Requests wait until the state has caught up, or names that have an owner would look free.
 }
 
 func main() {

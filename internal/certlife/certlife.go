@@ -5,11 +5,15 @@ import (
 	"bytes"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 )
 
-// The codes of a server's TLS certificate, and what to do about both.
+// The codes of a server's TLS certificate, and what to do.
 const (
+	CodeNotYetValid = "tls_not_yet_valid"
+	FixNotYetValid  = "check this machine's clock; if it is right, put back the former certificate and its key, which are reloaded without a restart"
+
 	CodeExpiring = "tls_expiring"
 	CodeExpired  = "tls_expired"
 	Fix          = "renew the files of the certificate and its key, which are reloaded without a restart"
@@ -63,7 +67,31 @@ type Problem struct{ Code, Detail string }
 
 func (p Problem) Error() string { return p.Detail }
 
-// Check judges the chain of a server, whose own certificate comes first. An issuer that has expired is
+// Fix returns what to do.
+func (p Problem) Fix() string {
+	if p.Code == CodeNotYetValid {
+		return FixNotYetValid
+	}
+	return Fix
+}
+
+// IsRefused reports whether all clients refuse the certificate now.
+func (p Problem) IsRefused() bool { return p.Code == CodeExpired || p.Code == CodeNotYetValid }
+
+// earlyIssuer returns an issuer of which the chain has no certificate that is valid yet, or nil.
+func earlyIssuer(chain []*x509.Certificate, now time.Time) *x509.Certificate {
+	for _, issuer := range path(chain)[1:] {
+		isValid := func(c *x509.Certificate) bool {
+			return bytes.Equal(c.RawSubject, issuer.RawSubject) && !now.Before(c.NotBefore) && !now.After(c.NotAfter)
+		}
+		if now.Before(issuer.NotBefore) && !slices.ContainsFunc(chain[1:], isValid) {
+			return issuer
+		}
+	}
+	return nil
+}
+
+// Check judges the chain of a server, whose own certificate comes first. An issuer that is not valid now is
 // only CodeExpiring, because clients may know another path to a root.
 func Check(chain []*x509.Certificate, now time.Time) Problem {
 	var first *x509.Certificate
@@ -72,10 +100,17 @@ func Check(chain []*x509.Certificate, now time.Time) Problem {
 			first = c
 		}
 	}
-	date := func(c *x509.Certificate) string { return c.NotAfter.UTC().Format("2 Jan 2006 15:04 UTC") }
+	const layout = "2 Jan 2006 15:04 UTC"
+	date := func(c *x509.Certificate) string { return c.NotAfter.UTC().Format(layout) }
+	early := earlyIssuer(chain, now)
 	switch own := chain[0]; {
 	case now.After(own.NotAfter):
 		return Problem{CodeExpired, fmt.Sprintf("the TLS certificate expired on %s, so clients refuse it", date(own))}
+	case now.Before(own.NotBefore):
+		return Problem{CodeNotYetValid, fmt.Sprintf("the TLS certificate is valid only from %s, so clients refuse it", own.NotBefore.UTC().Format(layout))}
+	case early != nil:
+		const format = "the TLS certificate's issuer %.100q is valid only from %s, so clients may refuse it"
+		return Problem{CodeExpiring, fmt.Sprintf(format, early.Subject, early.NotBefore.UTC().Format(layout))}
 	case first == nil:
 		return Problem{}
 	case first == own:

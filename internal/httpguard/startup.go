@@ -19,7 +19,8 @@ const UsualStart = 250 * time.Millisecond
 
 // StartupConfig configures a Startup.
 type StartupConfig struct {
-	Activity string        // what the service does first; everybody may read it
+	// Activity is what the service does first; everybody may read it. If it is "", probes wait for the first Report.
+	Activity string
 	Quiet    time.Duration // for so long after the beginning, probes wait too, so that a quick start shows nothing new
 	// MustWait, if not nil, finds the probes that only the service itself can answer.
 	MustWait func(*http.Request) bool
@@ -35,6 +36,7 @@ type Startup struct {
 	cfg      StartupConfig
 	listener net.Listener
 	activity atomic.Pointer[string]
+	reported chan struct{} // closed by the first Report
 	quietEnd time.Time
 	accepted chan accepted // from the listener; closed after the last Accept that began during the start
 
@@ -54,9 +56,11 @@ type accepted struct {
 func ServeStartup(ctx context.Context, l net.Listener, cfg StartupConfig) *Startup {
 	s := &Startup{
 		cfg: cfg, listener: l, quietEnd: time.Now().Add(cfg.Quiet),
-		accepted: make(chan accepted), started: make(chan struct{}), closed: make(chan struct{}),
+		reported: make(chan struct{}), accepted: make(chan accepted), started: make(chan struct{}), closed: make(chan struct{}),
 	}
-	s.Report(cfg.Activity)
+	if cfg.Activity != "" {
+		s.Report(cfg.Activity)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	s.cancel = cancel
 	server := NewServer(ctx, http.HandlerFunc(s.serveHTTP), cfg.Logger)
@@ -76,7 +80,11 @@ func ServeStartup(ctx context.Context, l net.Listener, cfg StartupConfig) *Start
 }
 
 // Report says what the service is doing now. Everybody may read that.
-func (s *Startup) Report(activity string) { s.activity.Store(&activity) }
+func (s *Startup) Report(activity string) {
+	if s.activity.Swap(&activity) == nil {
+		close(s.reported)
+	}
+}
 
 // HandOver returns the listener for the service's own server, whose handler it needs. The start ends when
 // that server first accepts. The connections of the start end with ctx, like that server's. Call it only once.
@@ -115,16 +123,32 @@ func (s *Startup) accept() {
 	}
 }
 
+// await waits until a request can be answered, and reports false if ctx ends first.
+func (s *Startup) await(ctx context.Context, mayBeEarly bool) bool {
+	var reported <-chan struct{}
+	if mayBeEarly {
+		reported = s.reported
+	}
+	var quietEnd <-chan time.Time
+	for {
+		select {
+		case <-reported:
+			reported = nil
+			quietEnd = time.After(time.Until(s.quietEnd))
+		case <-quietEnd:
+			return true
+		case <-s.started:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
 func (s *Startup) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	probe := ProbeAsGet(r)
-	var answerEarly <-chan time.Time
-	if IsProbe(probe) && (s.cfg.MustWait == nil || !s.cfg.MustWait(r)) {
-		answerEarly = time.After(time.Until(s.quietEnd))
-	}
-	select {
-	case <-s.started:
-	case <-answerEarly:
-	case <-r.Context().Done():
+	mayBeEarly := IsProbe(probe) && (s.cfg.MustWait == nil || !s.cfg.MustWait(r))
+	if !s.await(r.Context(), mayBeEarly) {
 		panic(http.ErrAbortHandler) // or net/http would answer with status 200
 	}
 	limits := http.NewResponseController(w)

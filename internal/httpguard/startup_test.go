@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // starting is a service that has not started yet.
@@ -111,4 +113,15 @@ func TestConnectionOfTheStartDoesNotEscapeTheLimitsOfTheService(t *testing.T) {
 	if response.StatusCode != http.StatusNotFound || !response.Close {
 		t.Errorf("want the service's answer and the end of the connection, got %s and %v", response.Status, response.Header)
 	}
+}
+
+func TestProbesWaitForTheFirstActivityAndNoLonger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Startup{reported: make(chan struct{}), started: make(chan struct{}), quietEnd: time.Now().Add(UsualStart)}
+		began := time.Now()
+		time.AfterFunc(time.Minute, func() { s.Report("counting") })
+		if !s.await(t.Context(), true) || time.Since(began) != time.Minute {
+			t.Errorf("the probe has waited for %v", time.Since(began))
+		}
+	})
 }

@@ -24,9 +24,11 @@ const (
 // The sentences about a peer that a member refuses.
 const (
 	NotListed     = "it is not on this node's member list"
+	NameCurrent   = "if that node has moved or left, give the address of a current one with --bootstrap"
 	NameMember    = "give the address of a member with --bootstrap"
 	NameNewMember = "if it has joined while this node was away, give its address with --bootstrap"
 	NameAnother   = "replace its address in --bootstrap with that of a member, or ask the owner to add it with lp2pnode member add"
 	ForgetList    = "stop this node, delete members.json in its data directory, and start it with the same --bootstrap"
+	OlderList     = "if this node has joined while that peer was away, give the address of another member with --bootstrap"
 	NewInvitation = "ask the owner for a new invitation, which lp2pnode invite prints, stop this node, and pass the invitation to lp2pnode join"
 )

@@ -53,6 +53,13 @@ func (c *Certificate) Config() *tls.Config {
 	}
 }
 
+// LogTo replaces the logger. Call it before Watch.
+func (c *Certificate) LogTo(log *slog.Logger) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.log = log
+}
+
 // Names returns the host names of the certificate, without wildcards.
 func (c *Certificate) Names() []string {
 	return slices.DeleteFunc(slices.Clone(c.latest().Leaf.DNSNames), func(name string) bool { return strings.Contains(name, "*") })

@@ -36,10 +36,10 @@ func (c *Certificate) Watch(ctx context.Context) {
 		p := c.Problem()
 		if p.Code != "" && (p != last || time.Since(logged) >= repeatWarning) {
 			log := c.log.Warn
-			if p.Code == certlife.CodeExpired {
+			if p.IsRefused() {
 				log = c.log.Error
 			}
-			log(p.Detail, "code", p.Code, "path", c.certFile, "fix", certlife.Fix)
+			log(p.Detail, "code", p.Code, "path", c.certFile, "fix", p.Fix())
 			logged = time.Now()
 		}
 		last = p

@@ -20,15 +20,20 @@ func isWellFormed(secret string) bool {
 	return len(secret) >= 32 && len(secret) <= 256 && tokenCharacters.MatchString(secret)
 }
 
+// Generate returns a new token of 64 hex digits, which is also the form of a node's api.token.
+func Generate() string {
+	raw := make([]byte, 32)
+	_, _ = rand.Read(raw) // never fails
+	return hex.EncodeToString(raw)
+}
+
 // LoadFile returns the token in a file. If the file is missing, it makes one that only its owner may
 // read. No error has the file's content.
 func LoadFile(path string) (secret string, created bool, err error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		raw := make([]byte, 32)
-		_, _ = rand.Read(raw) // never fails
-		secret = hex.EncodeToString(raw)
+		secret = Generate()
 		return secret, true, safefile.Write(path, []byte(secret+"\n"), 0o600)
 	case err != nil:
 		return "", false, err

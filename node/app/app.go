@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -49,6 +50,8 @@ type App struct {
 	stopped  chan struct{} // closed when no more transactions are applied
 	stopErr  error         // why; written before stopped is closed
 	stopOnce sync.Once
+
+	hasSynced atomic.Bool // a call of Sync has succeeded
 
 	mu      sync.Mutex
 	changed chan struct{}  // closed by the next commit; guarded by mu

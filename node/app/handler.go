@@ -49,10 +49,10 @@ type HandlerConfig struct {
 //
 // [App.Serve] serves the handler with the limits of a node. A server of your own needs limits too, and
 // a write timeout of more than a minute, because a request may wait for that long.
-func (a *App) Handler(cfg HandlerConfig) http.Handler { return a.handler(cfg, nil) }
+func (a *App) Handler(cfg HandlerConfig) http.Handler { return a.handler(cfg, nil, nil) }
 
-// handler is Handler with the slots of the requests that read the state, or nil.
-func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}) http.Handler {
+// handler is Handler with the slots of the requests that read the state, and with what answers probes. Both may be nil.
+func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}, probes http.HandlerFunc) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/outcomes/{id}", a.route(a.getOutcome, "wait"))
 	mux.Handle("GET /v1/state/value", inTurn(stateReads, a.route(a.getValue, "key")))
@@ -70,7 +70,11 @@ func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}) http.Handler 
 		}
 		origins.SetHeaders(w.Header(), r)
 		_, pattern := mux.Handler(r)
+		probe := httpguard.ProbeAsGet(r)
+		isOwnProbe := probes != nil && pattern == "" && httpguard.IsProbe(probe)
 		switch {
+		case isOwnProbe:
+			probes(w, probe)
 		case !hosts.Allow(r.Host, httpguard.ByLoopback(r)):
 			writeProblem(w, newProblem(http.StatusForbidden, "unknown_host",
 				"unknown host %.100q: call the application localhost or by its IP address, or allow the name in its HandlerConfig.Hosts", r.Host))

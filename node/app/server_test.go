@@ -3,7 +3,9 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -15,6 +17,7 @@ import (
 
 func TestServerLimitsHeadersAndBodiesAndEndsWithItsContext(t *testing.T) {
 	a, _ := withoutNode(t, nil)
+	a.hasSynced.Store(true)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	ctx, stop := context.WithCancel(t.Context())
@@ -53,7 +56,7 @@ func TestReadersOfTheStateTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := withoutNode(t, nil)
 		slots := make(chan struct{}, 1)
-		h := a.handler(HandlerConfig{}, slots)
+		h := a.handler(HandlerConfig{}, slots, nil)
 		for _, request := range []string{"GET /v1/state/range", "GET /v1/state/value?key=a"} {
 			slots <- struct{}{}
 			wantProblem(t, serve(h, request), http.StatusServiceUnavailable, "busy", "try again")
@@ -94,4 +97,64 @@ func TestAllowedOriginReadsWithTheTokenAndNeverWrites(t *testing.T) {
 		}
 	}
 	wantProblem(t, serve(h, "GET /own", "Lp2p-Token", `"secret"`), http.StatusUnauthorized, "unauthorized", "in quotes")
+}
+
+// probe returns the status and the body of an answer, or the error.
+func probe(url string) string {
+	resp, err := http.Get(url)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return fmt.Sprintf("%d %s", resp.StatusCode, body)
+}
+
+func TestServerAnswersProbesAndHoldsOtherRequestsUntilItHasCaughtUp(t *testing.T) {
+	w := newWorld(t)
+	w.final("first")
+	apply := func(s State, _ Transaction) (string, error) {
+		s.Set("key", "applied")
+		return "", nil
+	}
+	a, err := Open(t.Context(), w.client, Config{Name: "test", Apply: apply, Logger: slog.New(slog.DiscardHandler)})
+	check(t, err)
+	defer a.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- a.Serve(ctx, l, HandlerConfig{}) }()
+	url := "http://" + l.Addr().String()
+	want := func(got string, parts ...string) {
+		t.Helper()
+		wantError(t, errors.New(strings.TrimSpace(got)), parts...)
+	}
+	early := make(chan string, 1)
+	go func() { early <- probe(url + "/v1/state/value?key=key") }()
+	want(probe(url+"/livez"), "200 ")
+	want(probe(url+"/readyz"), "503 ", httpguard.CodeStarting, "catching up")
+
+	go func() { _ = a.Run(ctx) }() // Close waits for it.
+	want(<-early, "200 ", "applied")
+	want(probe(url+"/readyz"), "200 ")
+	check(t, a.Close())
+	want(probe(url+"/readyz"), "503 ", `"stopped"`)
+	want(probe(url+"/livez"), "200 ")
+	stop()
+	check(t, <-ended)
+}
+
+func TestProbesNeedNoTokenAndLeaveOwnRoutesAlone(t *testing.T) {
+	a, _ := withoutNode(t, nil)
+	own := func(mux *http.ServeMux) {
+		mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
+	}
+	h := a.handler(HandlerConfig{Token: "secret", Extend: own}, nil, a.answerProbe)
+	if got := serve(h, "GET /livez").Code; got != http.StatusOK {
+		t.Errorf("/livez without the token: got %d", got)
+	}
+	if got := serve(h, "GET /readyz", "Lp2p-Token", "secret").Code; got != http.StatusTeapot {
+		t.Errorf("the application's own /readyz: got %d", got)
+	}
 }

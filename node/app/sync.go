@@ -25,7 +25,11 @@ func (a *App) Sync(ctx context.Context) error {
 	if !ok {
 		return a.explain(ctx, chain.Hash{}, context.Cause(asking))
 	}
-	return a.explain(ctx, chain.Hash{}, a.Wait(ctx, func(v View) bool { return v.Height() >= final }))
+	if err := a.Wait(ctx, func(v View) bool { return v.Height() >= final }); err != nil {
+		return a.explain(ctx, chain.Hash{}, err)
+	}
+	a.hasSynced.Store(true)
+	return nil
 }
 
 // awaitReadyNode returns the final height of the node once that is not old, or false if ctx ends.

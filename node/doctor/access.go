@@ -55,7 +55,7 @@ func (c *checker) checkCertificate(context.Context) []Result {
 	ending, isEnding := errors.AsType[certlife.Problem](err)
 	switch {
 	case isEnding:
-		result := problem(certlife.Fix, "%s", err)
+		result := problem(ending.Fix(), "%s", err)
 		result.Code = ending.Code
 		return []Result{result}
 	case err != nil:

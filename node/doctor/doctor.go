@@ -19,6 +19,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
+	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -27,8 +29,9 @@ import (
 )
 
 const (
-	apiTimeout = 5 * time.Second
-	lowSpace   = 512 << 20 // bytes; or twice the node's MinFree
+	apiTimeout   = 5 * time.Second
+	probeTimeout = 2 * time.Second
+	lowSpace     = 512 << 20 // bytes; or twice the node's MinFree
 )
 
 // Config says what would run.
@@ -118,6 +121,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 	}{
 		{"node", c.checkNode},
 		{"mining", c.checkMining},
+		{"mining", c.checkHashLimit},
 		{"validators", c.checkValidators},
 		{"votes", c.checkVotes},
 		{"votes", c.checkOldVotes},
@@ -157,8 +161,8 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 
 // checkNode asks the node that uses the data directory, or the one that answers at the
 // API's address.
-func (c *checker) checkNode(ctx context.Context) []Result {
-	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+func (c *checker) checkNode(parent context.Context) []Result {
+	ctx, cancel := context.WithTimeout(parent, apiTimeout)
 	defer cancel()
 	holder := c.holder()
 	c.isLocal = c.running
@@ -176,10 +180,17 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 		api.UseLocalToken(c.cfg.Node.DataDir)
 	}
 	status, err := api.Status(ctx)
+	var activity string
+	if client.CodeOf(err) == client.CodeTimeout || errors.Is(err, context.DeadlineExceeded) {
+		activity = activityAt(parent, url)
+	}
 	failure, hasAnswered := errors.AsType[*client.Problem](err)
 	switch code := client.CodeOf(err); {
 	case code == client.CodeTokenNeeded || code == client.CodeTokenInvalid:
 		return []Result{problem("run doctor as the node's user and with its --data-dir, or set LP2P_TOKEN", "%s: %s", api.Redacted(), err)}
+	case activity != "":
+		c.running = true // It has the ports.
+		return []Result{note("%s: a node is starting, and answers nothing but probes yet: %s", api.Redacted(), activity)}
 	case err != nil && c.running:
 		return []Result{problem(fmt.Sprintf("read the node's log, stop process %d, and start the node again", holder.PID),
 			"process %d uses %s, but its API does not answer: %s", holder.PID, c.cfg.Node.DataDir, err)}
@@ -210,6 +221,17 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 		}
 	}
 	return results
+}
+
+// activityAt returns what the node at a URL is doing if it is starting, and otherwise "".
+func activityAt(ctx context.Context, url string) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	ready, err := client.New(url).Ready(ctx)
+	if err != nil || len(ready.Checks) == 0 || ready.Checks[0].Code != httpguard.CodeStarting {
+		return ""
+	}
+	return ready.Checks[0].Detail
 }
 
 // warningsOf returns the warnings that the running node has for some causes.
@@ -346,7 +368,31 @@ func (c *checker) checkNotes(context.Context) (results []Result) {
 		return nil
 	}
 	for _, n := range c.status.Notes {
-		results = append(results, Result{OK: true, Note: true, Found: n.Detail, Fix: n.Fix, Code: n.Code})
+		if n.Name != "mining" { // checkHashLimit has those
+			results = append(results, noteOf(n))
+		}
+	}
+	return results
+}
+
+func noteOf(n client.Check) Result {
+	return Result{OK: true, Note: true, Found: n.Detail, Fix: n.Fix, Code: n.Code}
+}
+
+// checkHashLimit names the limit that the miner has given itself, or with which it will start.
+func (c *checker) checkHashLimit(context.Context) (results []Result) {
+	if c.status != nil {
+		for _, n := range c.status.Notes {
+			if n.Name == "mining" {
+				results = append(results, noteOf(n))
+			}
+		}
+		return results
+	}
+	if cfg := c.cfg.Node; cfg.Mine && cfg.MatchHashrate && cfg.MaxHashrate == 0 {
+		for _, n := range health.OwnHashLimit(hashlimitfile.Saved(c.fs, cfg.DataDir, cfg.Params)) {
+			results = append(results, noteOf(client.Check{Detail: n.Detail, Fix: n.Fix, Code: n.Code}))
+		}
 	}
 	return results
 }

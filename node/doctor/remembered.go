@@ -24,6 +24,8 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 		return nil
 	}
 	peers, _ := bootstrap.Remembered(c.fs, c.fs.PathJoin(c.cfg.Node.DataDir, bootstrap.BookName)) // checkDirectory names a damaged book
+	list, state, _ := c.readMembers()                                                             // nil unless the node is a member
+	peers = slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return list != nil && !lists(list, state, p.ID) })
 	if len(peers) == 0 {
 		return nil
 	}
@@ -34,28 +36,48 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 	defer func() { _ = h.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
-	answers, tries := make(chan error), 0
+	type answer struct {
+		from peer.AddrInfo
+		err  error
+	}
+	answers, tries := make(chan answer), 0
 	for _, p := range peers[:min(len(peers), maxRemembered)] {
 		for _, a := range p.Addrs {
 			tries++
-			go func() { answers <- answersAt(ctx, h, p.ID, a) }()
+			go func() {
+				answers <- answer{peer.AddrInfo{ID: p.ID, Addrs: []ma.Multiaddr{a}}, answersAt(ctx, h, p.ID, a)}
+			}()
 		}
 	}
-	var reached bool
+	var result Result // about the peer that does best
+	asked := map[peer.ID]bool{}
 	var first error
 	for range tries {
-		if err := <-answers; err == nil {
-			reached = true
+		switch a := <-answers; {
+		case a.err != nil:
+			first = cmp.Or(first, a.err)
+		case result.OK, asked[a.from.ID]:
+		case ctx.Err() != nil && result.Found != "": // There is no time left to ask.
+		case list == nil || isRelayed(a.from.Addrs[0]):
+			result = ok("a remembered peer answers")
+		default:
+			asked[a.from.ID] = true
+			result = c.checkMember(ctx, "the remembered peer at "+a.from.Addrs[0].String(), a.from, list, state)
+		}
+		if result.OK {
 			cancel()
-		} else {
-			first = cmp.Or(first, err)
 		}
 	}
-	if !reached {
+	if result.Found == "" {
 		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap",
 			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
-	return []Result{ok("a remembered peer answers")}
+	return []Result{result}
+}
+
+func isRelayed(a ma.Multiaddr) bool {
+	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
+	return err == nil
 }
 
 // answersAt only asks who is at an address, because a closed group accepts no connection of doctor.
@@ -64,7 +86,7 @@ func answersAt(ctx context.Context, h host.Host, id peer.ID, a ma.Multiaddr) err
 	if len(where) == 0 {
 		return errors.New("no address")
 	}
-	if _, err := where.ValueForProtocol(ma.P_CIRCUIT); err == nil { // its relay has to do
+	if isRelayed(where) { // its relay has to do
 		relay, _ := ma.SplitFunc(where, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
 		if where, id = peer.SplitAddr(relay); len(where) == 0 {
 			return errors.New("no address of a relay")

@@ -157,6 +157,12 @@ type Invitation struct {
 	lastUsed time.Time // when the last of them joined; not saved
 }
 
+// admitsAt reports whether a node may connect with the invitation's key.
+func (i Invitation) admitsAt(now time.Time) bool {
+	isOpen := now.Before(i.Until) && len(i.Joined) < i.Uses
+	return isOpen || now.Before(i.lastUsed.Add(joinTimeout))
+}
+
 // Config is what a List needs.
 type Config struct {
 	Invitations []Invitation             // from an earlier run
@@ -191,10 +197,16 @@ func (l *List) Add(validFor time.Duration, uses int) (Token, Invitation, error) 
 	i := Invitation{ID: id, Since: now, Until: now.Add(validFor), Uses: uses}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.all) >= MaxInvitations {
+	all := slices.Clone(l.all)
+	if len(all) >= MaxInvitations { // The oldest one that has ended makes room.
+		if at := slices.IndexFunc(all, func(old Invitation) bool { return !old.admitsAt(now) }); at >= 0 {
+			all = slices.Delete(all, at, at+1)
+		}
+	}
+	if len(all) >= MaxInvitations {
 		return Token{}, i, fmt.Errorf("%w: there are %d already; remove some with lp2pnode invite revoke", ErrInvalid, MaxInvitations)
 	}
-	return t, i, l.save(append(slices.Clone(l.all), i))
+	return t, i, l.save(append(all, i))
 }
 
 // save replaces all invitations, without those that ended long ago. If that fails, nothing
@@ -223,7 +235,7 @@ func (l *List) Keys() []peer.ID {
 	defer l.mu.Unlock()
 	var keys []peer.ID
 	for _, i := range l.all {
-		if now := l.cfg.Now(); now.Before(i.Until) && len(i.Joined) < i.Uses || now.Before(i.lastUsed.Add(joinTimeout)) {
+		if i.admitsAt(l.cfg.Now()) {
 			keys = append(keys, i.ID)
 		}
 	}

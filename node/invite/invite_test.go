@@ -186,6 +186,10 @@ func TestInvitationsHaveLimits(t *testing.T) {
 	if _, _, err := i.list.Add(time.Hour, 1); !errors.Is(err, ErrInvalid) {
 		t.Errorf("want at most %d invitations, got %v", MaxInvitations, err)
 	}
+	i.now = i.now.Add(MaxTime)
+	if _, _, err := i.list.Add(time.Hour, 1); err != nil {
+		t.Errorf("invitations that have ended keep their places: %v", err)
+	}
 }
 
 // TestLastJoinerHasTimeToFinish matters in a group, which disconnects keys that Keys does not return.

@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/hostoptions"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -132,7 +133,8 @@ func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	key, _ := t.key()
-	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Reach: true})
+	options := hostoptions.Of(ctx) // A simulated network has no relays.
+	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Reach: options == nil, Options: options})
 	if err != nil {
 		return chain.Params{}, nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -51,7 +53,8 @@ func scenes() []scene {
 		of("unplugged signer", playUnpluggedSigner, condition.SignerFails, condition.NotVoting),
 		of("open member", playOpenMember, condition.GroupOpen, condition.MemberOpen),
 		of("member without a list", playMemberWithoutAList, condition.NoMemberList),
-		of("certificate", playCertificate, condition.CertificateExpiring, condition.CertificateExpired),
+		of("certificate", playCertificate, condition.CertificateExpiring, condition.CertificateExpired, condition.CertificateTooEarly),
+		of("many tokens", playManyTokens, condition.LimitNear),
 		of("public API", playPublicAPI, condition.PublicAPI),
 		of("removed organisation", playRemovedOrganisation, condition.MemberRemains, condition.Removed),
 		of("unknown trusted block", playUnknownTrustedBlock, condition.AwaitsTrust, condition.NoQuorum),
@@ -387,14 +390,31 @@ func playCertificate(w *witness) {
 	s := newMinedChain(w, 1)
 	n := s.Nodes[0]
 	must(0, n.open())
-	cert := &x509.Certificate{NotBefore: time.Now().AddDate(0, 0, -6), NotAfter: time.Now().Add(5 * time.Minute)}
-	n.Node.MonitorCertificate(func() []*x509.Certificate { return []*x509.Certificate{cert} })
+	var cert atomic.Pointer[x509.Certificate]
+	cert.Store(&x509.Certificate{NotBefore: time.Now().AddDate(0, 0, -6), NotAfter: time.Now().Add(5 * time.Minute)})
+	n.Node.MonitorCertificate(func() []*x509.Certificate { return []*x509.Certificate{cert.Load()} })
 	synctest.Wait()
 	n.run()
 	synctest.Wait()
 	w.sees(n, condition.CertificateExpiring)
-	time.Sleep(time.Until(cert.NotAfter) + time.Second)
+	time.Sleep(time.Until(cert.Load().NotAfter) + time.Second)
 	w.sees(n, condition.CertificateExpired)
+	cert.Store(&x509.Certificate{NotBefore: time.Now().Add(time.Minute), NotAfter: time.Now().AddDate(1, 0, 0)})
+	w.sees(n, condition.CertificateTooEarly)
+}
+
+func playManyTokens(w *witness) {
+	s := newMinedChain(w, 1)
+	n := s.Nodes[0]
+	s.start(n)
+	tokens := token.SetOf(n.Node)
+	for i := range token.MaxEntries * 4 / 5 {
+		_, _, err := tokens.Add(fmt.Sprint("reader-", i), false)
+		must(0, err)
+	}
+	w.sees(n, condition.LimitNear)
+	must(tokens.Revoke("reader-0"))
+	w.sees(n)
 }
 
 func playRemovedOrganisation(w *witness) {

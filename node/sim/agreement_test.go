@@ -162,7 +162,7 @@ func (w *witness) requireAlert(cause condition.Cause, metrics string) {
 		series, value = "lp2pnode_validator_contradicts", "1"
 	case condition.ConflictingBlocks:
 		series, value = "lp2pnode_validator_conflicting_blocks", "1"
-	case condition.DiskFilling, condition.CertificateExpiring:
+	case condition.DiskFilling, condition.LimitNear, condition.CertificateExpiring:
 		series, value = fmt.Sprintf("lp2pnode_problem{code=%q}", row.Code), "1"
 	}
 	sample := regexp.MustCompile("(?m)^" + regexp.QuoteMeta(series) + `(\{.*\})? ` + value + "$")

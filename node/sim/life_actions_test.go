@@ -191,9 +191,14 @@ func (l *life) strangerDials() {
 	l.Restart(l.stranger)
 }
 
+// addMember takes turns between the manual's two ways: an invitation, and lp2pnode member add.
 func (l *life) addMember() *Node {
 	n := l.addNode()
-	must(0, l.owner.Node.Admission().Members().Add(n.address()))
+	if n.Index%2 == 0 {
+		l.join(n, chain.Hash{})
+	} else {
+		must(0, l.owner.Node.Admission().Members().Add(n.address()))
+	}
 	l.adoptRecoveries(n)
 	l.team = append(l.team, n)
 	trusted := l.trusted(n)

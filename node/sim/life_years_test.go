@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/group/joining"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
@@ -136,15 +139,19 @@ func (l *life) followAdvice(n *Node) {
 	l.logf("%s needs an invitation", n)
 	l.returnsByInvitation++
 	l.Leave(n)
-	// These are the steps of lp2pnode join, except for invite.Join, which cannot use a simulated network.
-	owner := l.owner.Node.Admission()
-	text, _, _, err := owner.Invite(time.Hour, 1)
-	token := must(invite.Parse(must(text, err)))
-	must(0, owner.Members().Add(n.address()))
-	must(0, node.SaveTrust(n.disk, dataDir, token.Trust))
-	must(0, node.Join(n.disk, dataDir, l.cfg.Chain, owner.Members().Document()))
+	l.join(n, l.rules.Genesis().Hash)
 	l.Restart(n)
 	l.await(fmt.Sprint("a peer at ", n), time.Minute, isConnected)
+}
+
+// join does what lp2pnode invite does at the owner, and lp2pnode join at a stopped node. known is the genesis hash of
+// the node's chain, or zero if it has none.
+func (l *life) join(n *Node, known chain.Hash) {
+	text, _, _, err := l.owner.Node.Admission().Invite(time.Hour, 1)
+	token := must(invite.Parse(must(text, err)))
+	cfg := n.config()
+	cfg.DataDir = dataDir
+	must(joining.Accept(l.t.Context(), cfg, token, known))
 }
 
 // requireWell checks what must hold whenever all validators are back.
@@ -194,6 +201,23 @@ func (l *life) requireReceipts() {
 			l.t.Fatalf("the receipt of %s in block %d does not hold any more: %v", id, r.Header.Height, err)
 		}
 	}
+}
+
+// requireProofMeasured compares the metric that announces the largest receipt with the real proof of finality.
+func (l *life) requireProofMeasured(n *Node) {
+	var want int
+	for _, h := range must(n.Node.Store().Finality().Handovers(0, math.MaxInt)) {
+		want += len(must(canonical.Marshal(h))) + len(",")
+	}
+	l.await("the size of the proof in the metrics", 2*time.Minute, func() bool {
+		for _, family := range must(n.Node.Metrics().Gather()) {
+			if family.GetName() == "lp2pnode_limit_used_ratio" {
+				first := family.GetMetric()[0] // They are sorted by their labels.
+				return first.GetLabel()[0].GetValue() == "finality_proof" && first.GetGauge().GetValue() == float64(want)/chain.MaxReceiptBytes
+			}
+		}
+		return false
+	})
 }
 
 func (l *life) requireNoWarning(n *Node) {

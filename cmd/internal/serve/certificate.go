@@ -25,9 +25,10 @@ func (s *Server) MonitorCertificate(cert *tlsfile.Certificate) {
 			gauge("expiry_timestamp_seconds", certlife.MetricHelp, func() float64 { return float64(cert.Expires().Unix()) }),
 			gauge("expiring", "1 if the certificate of --tls-cert or one of its issuers is near its end, and otherwise 0.", has(certlife.CodeExpiring)),
 			gauge("expired", "1 if the certificate of --tls-cert has expired, and otherwise 0.", has(certlife.CodeExpired)),
+			gauge("not_yet_valid", "1 if the certificate of --tls-cert is not valid yet, and otherwise 0.", has(certlife.CodeNotYetValid)),
 		},
-		Check: "tls", Fix: certlife.Fix, Run: cert.Watch,
-		Ready: func() bool { return cert.Problem().Code != certlife.CodeExpired },
+		Check: "tls", Fix: "check this machine's clock; if it is right, " + certlife.Fix, Run: cert.Watch,
+		Ready: func() bool { return !cert.Problem().IsRefused() },
 		Problem: func() (code, detail string) {
 			p := cert.Problem()
 			return p.Code, p.Detail

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,17 +19,13 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/miner"
 )
 
 const (
-	// FileName is the file in a data directory that has the limit, in hashes per second.
-	FileName     = "max-hashrate.txt"
-	maxFileBytes = 256
-
 	measureFor = 100 * time.Millisecond
 	askFor     = 2 * time.Second
 	// A peer's status arrives a moment before sync pauses the miner. A claim that leads to no sync is ignored
@@ -54,7 +49,7 @@ type Config struct {
 	Store  *store.Store
 	Self   chain.Address // of the node's key
 	FS     vfs.FS
-	Path   string // of FileName
+	Path   string // of hashlimitfile.Name
 	Logger *slog.Logger
 
 	PeerHeight func() uint64                 // returns the greatest height that a peer claims
@@ -76,7 +71,7 @@ type Sealer struct {
 // New returns a Sealer with the limit of an earlier run, if there was one.
 func New(cfg Config) *Sealer {
 	s := &Sealer{cfg: cfg}
-	limit, err := readLimit(cfg.FS, cfg.Path)
+	limit, err := hashlimitfile.Read(cfg.FS, cfg.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -86,20 +81,6 @@ func New(cfg Config) *Sealer {
 		s.setLimit(limit)
 	}
 	return s
-}
-
-func readLimit(disk vfs.FS, path string) (float64, error) {
-	f, err := datadir.OpenRegular(disk, path)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	text, err := input.ReadAll(f, maxFileBytes)
-	if err != nil {
-		return 0, err
-	}
-	limit, err := input.Uint(strings.TrimSpace(string(text)), 0, canonical.MaxInteger)
-	return float64(limit), err
 }
 
 func (s *Sealer) setLimit(limit float64) {
@@ -123,6 +104,16 @@ func (s *Sealer) Reload(limit float64, isGiven bool) {
 		limit = s.limit
 	}
 	s.cfg.Sealer.SetMaxHashrate(limit)
+}
+
+// Limit returns the Sealer's own limit, or 0 if it has none or the operator has overridden it.
+func (s *Sealer) Limit() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.overridden {
+		return 0
+	}
+	return s.limit
 }
 
 // Hashes implements miner.Sealer.
