@@ -37,6 +37,7 @@ func probes(n *Node) condition.Probes {
 		condition.DuplicateReported:     func() string { return n.connector.ReportedDuplicate() },
 		condition.CertificateExpiring:   withoutCertificate,
 		condition.CertificateExpired:    withoutCertificate,
+		condition.CertificateTooEarly:   withoutCertificate,
 	}
 }
 

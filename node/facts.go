@@ -39,6 +39,7 @@ func (n *Node) facts() *health.Facts {
 		Clock:    health.Clock(n.Clock()),
 		Store:    n.storeFacts(),
 		Identity: n.identityFacts(),
+		Limits:   n.limitFacts(),
 		Finality: n.finalityFacts(),
 	}
 	if d := n.connector.Duplicate(); d != nil && !d.Yield {
@@ -108,7 +109,7 @@ func (n *Node) miningFacts() health.Mining {
 		return health.Mining{}
 	}
 	state := n.miner.State()
-	return health.Mining{On: true, Paused: state.Reason, Resting: state.Resting, Hashrate: n.miner.Hashrate()}
+	return health.Mining{On: true, Paused: state.Reason, Resting: state.Resting, Hashrate: n.miner.Hashrate(), OwnLimit: n.ownHashLimit()}
 }
 
 func (n *Node) storeFacts() health.Store {

@@ -95,7 +95,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	s := scrape(to)
-	for _, collect := range []func(*Node){s.health, s.chain, s.reorgs, s.finality, s.mining, s.peers, s.events, s.store, s.deprecated} {
+	for _, collect := range []func(*Node){s.health, s.chain, s.reorgs, s.finality, s.mining, s.peers, s.events, s.store, s.limits, s.deprecated} {
 		collect(c.node)
 	}
 }

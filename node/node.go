@@ -217,7 +217,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		Path:        cfg.path(bootstrap.BookName),
 		Network:     n.net,
 		Validators:  n.validatorIDs,
-		MayBeAlone:  cfg.Mine && cfg.MineAlone && len(n.validatorIDs()) < 2,
+		MayBeAlone:  cfg.Mine && cfg.MineAlone && !n.hasOtherValidator(),
 		Logger:      n.log,
 	}
 	if cfg.Libp2p == nil { // the network is real

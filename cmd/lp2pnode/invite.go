@@ -4,21 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
-	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/internal/group/joining"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 )
 
@@ -261,30 +257,12 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 	if err := o.checkUnlocked(); err != nil {
 		return params, stopFirst(err)
 	}
-	known := chainOf(o.node.DataDir)
-	if err := founding.CheckChain(vfs.Default, o.node.DataDir, known); err != nil {
-		return params, directoryError(err)
-	}
-	address, err := node.Address(o.node)
-	if err != nil {
-		return params, directoryError(err)
-	}
-	ask := invite.Join
-	if known != (chain.Hash{}) { // The node can start without an answer, and its invitation may have ended long ago.
-		ask = invite.JoinOnce
-	}
-	params, group, err := ask(ctx, token, address, o.node.Agent)
-	if err != nil {
+	o.beginInDirectory(o.earlyAPI, "asking the inviter for the chain")
+	params, err = joining.Accept(ctx, o.node, token, chainOf(o.node.DataDir))
+	if errors.As(err, new(joining.AskError)) {
 		return params, err
 	}
-	if err := node.SaveTrust(vfs.Default, o.node.DataDir, token.Trust); err != nil {
-		return params, directoryError(err)
-	}
-	book := filepath.Join(o.node.DataDir, bootstrap.BookName) // for a node that stops before it has connected
-	if err := bootstrap.Remember(vfs.Default, book, peer.AddrInfo{ID: token.Inviter, Addrs: token.Addrs}, time.Now()); err != nil {
-		return params, directoryError(err)
-	}
-	if err := node.Join(vfs.Default, o.node.DataDir, params, group); err != nil {
+	if err != nil {
 		return params, directoryError(err)
 	}
 	return params, directoryError(noteInvitation(o.node.DataDir, token))

@@ -243,6 +243,9 @@ func listenAPI(addr string) (net.Listener, error) {
 
 // tryPorts listens for a moment where the node would.
 func (o *options) tryPorts() error {
+	if o.earlyAPI != nil { // This process has that address.
+		return o.checkPorts()
+	}
 	api, err := listenAPI(o.api)
 	if api != nil {
 		err = api.Close()

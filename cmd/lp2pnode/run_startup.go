@@ -18,9 +18,7 @@ import (
 
 const (
 	openingChain = "opening the chain, which includes any migration of the store and the building of new indexes"
-	// usualFirstStart is longer than httpguard.UsualStart, because scripts read api.token after the first answer.
-	// A new data directory has no data that could make its start long.
-	usualFirstStart = 3 * time.Second
+	askingPeers  = "asking the bootstrap peers for their chain"
 	// startExtension is how much more time a node that is opening its chain asks systemd for.
 	startExtension = 30 * time.Second
 )
@@ -34,6 +32,21 @@ type apiAddress struct {
 
 // openAPIAddress listens, and answers probes from now on. It returns nil if the API is off.
 func (o *options) openAPIAddress(ctx context.Context, log *slog.Logger) (*apiAddress, error) {
+	if a := o.earlyAPI; a != nil {
+		if a.cert != nil {
+			a.cert.LogTo(log)
+		}
+		return a, nil
+	}
+	a, err := o.listenForProbes(ctx, log)
+	if a != nil && o.adoptsChain() {
+		a.Report(askingPeers)
+	}
+	return a, err
+}
+
+// listenForProbes returns an address whose probes wait until its first activity is reported.
+func (o *options) listenForProbes(ctx context.Context, log *slog.Logger) (*apiAddress, error) {
 	listener, err := listenAPI(o.api)
 	if listener == nil {
 		return nil, err
@@ -47,13 +60,7 @@ func (o *options) openAPIAddress(ctx context.Context, log *slog.Logger) (*apiAdd
 	if a.cert != nil {
 		listener = a.cert.Listen(listener)
 	}
-	cfg := httpguard.StartupConfig{Activity: openingChain, Quiet: httpguard.UsualStart, MustWait: hasChallenge, Logger: log}
-	switch {
-	case o.adoptsChain():
-		cfg.Activity = "asking the bootstrap peers for their chain"
-	case o.ephemeral || !hasChain(o.node.DataDir):
-		cfg.Quiet = usualFirstStart
-	}
+	cfg := httpguard.StartupConfig{Quiet: httpguard.UsualStart, MustWait: hasChallenge, Logger: log}
 	a.Startup = httpguard.ServeStartup(ctx, listener, cfg)
 	return a, nil
 }
@@ -64,7 +71,7 @@ func hasChallenge(r *http.Request) bool { return r.Header.Get(token.ChallengeHea
 // openNode opens a node whose API is at an address, which may be nil. The names of a certificate become names of the API.
 func (o *options) openNode(address *apiAddress) (*node.Node, error) {
 	if address != nil {
-		address.Report(openingChain)
+		o.beginInDirectory(address, openingChain)
 		o.node.APIURL = address.url
 	}
 	defer extendStart()()

@@ -60,6 +60,7 @@ type options struct {
 	values   map[string]value // of all settings, by name
 	warnings *nodeWarnings
 	location location
+	earlyAPI *apiAddress // that found or join has opened before the start of the node, or nil
 }
 
 // given reports whether the user has given a setting in any way.

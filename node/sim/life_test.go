@@ -90,6 +90,7 @@ func (l *life) live(mode rulesMode, actions int) {
 	l.requireRecordsOnce()
 	l.requireNames()
 	l.requireDates()
+	l.requireProofMeasured(l.team[0])
 	if hasPairs(l.team[0]) != (mode != slotRules) {
 		l.t.Errorf("the ledger ends under rules %d", l.team[0].Ledger().RulesVersion())
 	}

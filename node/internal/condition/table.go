@@ -49,6 +49,7 @@ const (
 	NoFinalBlock
 	RecordsLeftOut
 	CertificateExpired
+	CertificateTooEarly
 	LedgerStuck
 
 	KeyLost
@@ -59,6 +60,7 @@ const (
 	StoreUnverified
 	ConflictingBlocks
 	DiskFilling
+	LimitNear
 	KeyCopied
 	MiningPaused
 	PeerUnreachable
@@ -190,9 +192,13 @@ var table = [count]Row{
 		Code: certlife.CodeExpired, Check: "tls", Report: Readiness, Fix: certlife.Fix,
 		Meaning: "The certificate of `--tls-cert` has expired.",
 	},
+	CertificateTooEarly: {
+		Code: certlife.CodeNotYetValid, Check: "tls", Report: Readiness, Fix: certlife.FixNotYetValid,
+		Meaning: "The certificate of `--tls-cert` is not valid yet.",
+	},
 	CertificateExpiring: {
 		Code: certlife.CodeExpiring, Check: "tls", Report: Warning, Fix: certlife.Fix,
-		Meaning: "The certificate of `--tls-cert` or one of its issuers is near its end, or an issuer has expired.",
+		Meaning: "The certificate of `--tls-cert` or one of its issuers is near its end, or an issuer is not valid now.",
 	},
 
 	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},
@@ -205,6 +211,7 @@ var table = [count]Row{
 	StoreUnverified:      {Code: "store_unverified", Check: "store", Report: Warning, Meaning: "A quick backup is being verified. Votes wait only if another node has made it."},
 	ConflictingBlocks:    {Code: "conflicting_blocks", Check: "validators", Report: Warning, Meaning: "A validator signs [conflicting blocks](validators.md#if-a-validator-harms-the-others)."},
 	DiskFilling:          {Code: "disk_filling", Check: "growth", Report: Warning, Meaning: "Blocks would fill the disk within a week."},
+	LimitNear:            {Code: "limit_near", Check: "limits", Report: Warning, Meaning: "Four fifths of a [limit](#what-runs-out) are used."},
 	KeyCopied:            {Code: "key_copied", Check: "identity", Report: Warning, Meaning: "Another node has a copy of this node's key, and stays out of the network."},
 	MiningPaused:         {Code: "mining_paused", Check: "mining", Report: Warning, Meaning: "A miner is still paused a minute after its start."},
 	PeerUnreachable:      {Code: "peer_unreachable", Check: "peers", Report: Warning, Meaning: "A bootstrap peer cannot be reached, or no neighbour on the LAN can."},

@@ -27,6 +27,7 @@ type Facts struct {
 	Clock    Clock
 	Store    Store
 	Identity Identity
+	Limits   []Limit
 	Finality *Finality // nil on a chain without validators
 }
 
@@ -75,6 +76,7 @@ type Mining struct {
 	Paused       string // why it does not search for a block, or ""
 	Resting      bool   // it waits for a transaction
 	Hashrate     float64
+	OwnLimit     float64       // of the hash rate, if the node has chosen one itself, or 0
 	ExpectedWait time.Duration // for a block of its own; measured only if the tip is older than StuckAfter
 }
 
