@@ -1,0 +1,86 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode"
+)
+
+// codeSpans returns what architecture.md has between backticks, outside its blocks of code.
+func codeSpans(t *testing.T) map[string]bool {
+	t.Helper()
+	page, err := os.ReadFile("architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	prose := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(string(page), "")
+	spans := map[string]bool{}
+	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(prose, -1) {
+		spans[m[1]] = true
+	}
+	return spans
+}
+
+func TestArchitectureExplainsEachLibrary(t *testing.T) {
+	goMod, err := os.ReadFile("../go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	direct := regexp.MustCompile(`(?m)^\t(\S+) v\S+\r?$`).FindAllStringSubmatch(string(goMod), -1)
+	if len(direct) < 10 {
+		t.Fatalf("found only %q in go.mod", direct)
+	}
+	spans := codeSpans(t)
+	for _, m := range direct {
+		if !spans[m[1]] {
+			t.Errorf("the section Libraries of docs/architecture.md does not say why we use %s", m[1])
+		}
+	}
+}
+
+func TestArchitectureNamesExistingCode(t *testing.T) {
+	path := regexp.MustCompile(`^(api|bootstrap|chain|cmd|deploy|internal|miner|node|p2p)/[\w/.]+$`)
+	// A name is in mixed case or has a qualifier. Other words may be flags, codes or fields of JSON.
+	name := regexp.MustCompile(`^(?:\w+\.(\w+)|(\w+[a-z][A-Z]\w*))$`)
+	file := regexp.MustCompile(`\.(go|md)$`)
+	words := wordsOfSource(t)
+	checked := 0
+	for span := range codeSpans(t) {
+		if path.MatchString(span) {
+			checked++
+			if _, err := os.Stat(filepath.Join("..", span)); err != nil {
+				t.Errorf("docs/architecture.md names %s: %v", span, err)
+			}
+		} else if m := name.FindStringSubmatch(span); m != nil && !file.MatchString(span) && !words[m[1]+m[2]] {
+			t.Errorf("docs/architecture.md names %s, which is in no source file", span)
+		}
+	}
+	if checked < 17 {
+		t.Errorf("found only %d paths", checked)
+	}
+}
+
+// wordsOfSource returns the identifiers and all other words in the repository's Go and JavaScript files.
+func wordsOfSource(t *testing.T) map[string]bool {
+	t.Helper()
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	words := map[string]bool{}
+	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" && filepath.Ext(path) != ".js" {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		for word := range strings.FieldsFuncSeq(string(text), isSeparator) {
+			words[word] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return words
+}
