@@ -111,7 +111,8 @@ func (t *backupTarget) clear() error {
 	return errors.Join(err, lock.Close())
 }
 
-// keep removes only the mark.
+// keep removes only the mark. A crash before that can leave a complete backup that is still marked. The next
+// attempt refuses to clear it, because a genesis file never counts as remains.
 func (t *backupTarget) keep() error {
 	err := t.mark.Close()
 	return errors.Join(err, inuse.Retry(func() error { return t.fs.RemoveAll(t.fs.PathJoin(t.dir, unfinishedName)) }))

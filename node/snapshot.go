@@ -20,6 +20,7 @@ func (d *Directory) Snapshot(ctx context.Context, dir string, progress Progress)
 	if err != nil {
 		return nil, err
 	}
+	// The time is noted last, so a crash can make the last snapshot look older than it is, but never newer.
 	if err := newfile.Replace(d.lock.FS(), d.cfg.path(snapshotFile), nil); err != nil {
 		d.cfg.Logger.Warn("cannot note the time of the snapshot", "error", err)
 	}

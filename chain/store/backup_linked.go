@@ -73,6 +73,8 @@ func (l *Lock) checkOwnerOf(source *Lock) error {
 	return nil
 }
 
+// removeDatabase renames the database, syncs that, and only then removes its files. A crash leaves either the
+// whole database under its name, or remains under a temporary one, which nothing takes for a chain.
 func (l *Lock) removeDatabase() error {
 	temporary, err := temporaryPath(l.fs, l.database())
 	if err == nil {

@@ -210,6 +210,8 @@ func (w *writer) change(b *Batch) error {
 		}
 	}
 	w.set(tipKey, w.tip.Hash[:])
+	// The marks of the list move in the batch that moves the tip, so no crash can separate them. A part that
+	// was behind keeps its mark, from which the next start completes it.
 	for _, part := range listedKeys {
 		if listed, err := w.disk.isListed(part, tip.Header.Hash); err != nil {
 			return err

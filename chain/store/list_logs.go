@@ -57,7 +57,8 @@ func (l *logEntries) appendRows(rows []row, b *chain.Block) []row {
 	return rows
 }
 
-// removeLogsAbove is removeAbove for the log rows.
+// removeLogsAbove is removeAbove for the log rows. Its first batch already lowers the mark to height, so
+// a crash leaves stale rows only above the mark, where the next call removes them before it adds any.
 func (u *listUpdate) removeLogsAbove(height uint64) error {
 	for _, kind := range []logdata.Kind{logdata.Batches, logdata.Links} {
 		for r, err := range u.disk.rows(logKey(kind, height+1), []byte{listRow, kind[0] + 1}, false) {

@@ -64,6 +64,8 @@ func updateList(db *database, v view) error {
 	if db.readOnly {
 		return nil
 	}
+	// Each part has its own mark. A crash between two parts leaves the first complete, and the second at
+	// its old mark, where searches refuse to use it until the next call.
 	for _, part := range listedKeys {
 		u := listUpdate{newWriter(v, db.NewBatch()), part, db, indexBatchBytes}
 		err := u.run()

@@ -57,7 +57,9 @@ func (j *journal) migrate(ctx context.Context) error {
 		_ = j.tables.Close() // they are synced
 		return err
 	}
-	_ = j.disk.Remove(m.path) // A journal of the second format ignores it.
+	// The sweep has replaced the file by one of the second format. A crash here leaves the progress behind,
+	// which such a journal ignores. Removing it earlier would make a crash repeat the whole conversion.
+	_ = j.disk.Remove(m.path)
 	return nil
 }
 

@@ -104,6 +104,8 @@ func (j *journal) load(ctx context.Context, m *migration) (err error) {
 		if err := j.moveRecent(); err != nil {
 			return err
 		}
+		// The keys are now in a synced table, and still in the file. After a crash here, the next start reads
+		// them again from the earlier progress. Saving the progress first would let it skip keys that no table has.
 		if m != nil {
 			if err := m.save(next); err != nil {
 				return err

@@ -77,6 +77,8 @@ func (rec *recorder) finish(ctx context.Context, group []*request, records []rec
 		}
 	}
 	errs := make([]error, len(group))
+	// The journal learns the time of the blocks before it dates their keys, or a slow clock would let these expire
+	// early. A crash between the two steps leaves the keys open, and the next start finds their records again.
 	if err := rec.observeBlocksOf(ctx, settled); err != nil {
 		for _, i := range indexes {
 			errs[i] = err

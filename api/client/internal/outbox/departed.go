@@ -80,6 +80,9 @@ func (o *Outbox) noteDepartures(keep func(Entry) bool) error {
 	return nil
 }
 
+// appendRows writes after the last whole row, and so overwrites the part of one that a crash has left. A crash
+// after the rename leaves only the older file, which is full, so Departed still has as many records as it promises.
+// The name of a new file reaches the disk when setMark syncs the directory.
 func (o *Outbox) appendRows(rows []byte) error {
 	path := filepath.Join(o.dir, departedName)
 	var size int64

@@ -214,6 +214,10 @@ func (o *Outbox) Clear() error {
 	return o.setMark(Mark{GivenUp: givenUp}, func(Entry) bool { return false })
 }
 
+// setMark notes the departures, replaces the mark, and only then removes the batches of which nothing is kept.
+// A crash before the mark is replaced leaves all records in the outbox, and some may be noted twice later.
+// A crash after that leaves batches behind. Entries hides those below the mark, and a later Prune removes them.
+// After Clear, they are sent again, which cannot make a second record, because their bytes are the same.
 func (o *Outbox) setMark(m Mark, keep func(Entry) bool) error {
 	if o.remembers {
 		if err := o.noteDepartures(keep); err != nil {
