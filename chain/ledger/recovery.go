@@ -38,6 +38,7 @@ func (f *Finality) Recover(r chain.Recovery) error {
 	if err := f.ledger.store.Finality().SaveRecovery(r); err != nil {
 		return err
 	}
+	// The recovery is on disk before the chain follows it. After a crash from here on, finishRecoveries does the rest.
 	f.adopt(r)
 	if !stored {
 		return nil
