@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,28 @@ func TestSystemdAcceptsUnit(t *testing.T) {
 	}
 	if len(names) < 3 {
 		t.Errorf("want the units of the node, serve and the publisher, got %v", names)
+	}
+}
+
+// The template must not lose a setting of the sandbox, nor share a file with the node of the plain unit.
+func TestTemplateDiffersFromTheUnitOnlyInItsPaths(t *testing.T) {
+	const setting = `(?m)^(\w+=.*|\[\w+\])$`
+	own := map[string]string{
+		"Description=lp2pnode, a node of a shared ledger": "Description=lp2pnode, the node %i of a shared ledger",
+		"Environment=LP2P_DATA_DIR=%S/lp2pnode":           "Environment=LP2P_DATA_DIR=%S/lp2pnode@%i",
+		"EnvironmentFile=-/etc/default/lp2pnode":          "EnvironmentFile=/etc/default/lp2pnode@%i",
+		"StateDirectory=lp2pnode":                         "StateDirectory=lp2pnode@%i",
+	}
+	want := findAll(t, "lp2pnode.service", setting)
+	for line, instead := range own {
+		i := slices.Index(want, line)
+		if i < 0 {
+			t.Fatalf("lp2pnode.service lacks %s", line)
+		}
+		want[i] = instead
+	}
+	if got := findAll(t, "lp2pnode@.service", setting); !slices.Equal(got, want) {
+		t.Errorf("want the settings\n%s\ngot\n%s", strings.Join(want, "\n"), strings.Join(got, "\n"))
 	}
 }
 
@@ -59,7 +82,7 @@ func checkUnit(t *testing.T, name string, unit []byte) {
 	if strings.HasPrefix(name, "lp2pnode") && len(program.FindAll(unit, -1)) != 1 {
 		t.Fatal("want one line ExecStart=lp2pnode")
 	}
-	ours := regexp.MustCompile(`(?m)^.*\b` + regexp.QuoteMeta(name) + `\b.*$`)
+	ours := regexp.MustCompile(`(?m)^.*\b` + strings.Replace(regexp.QuoteMeta(name), "@", `@\w*`, 1) + `\b.*$`) // a template is checked as an instance
 	verify := func(unit []byte) string {
 		path := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(path, unit, 0o600); err != nil {

@@ -75,6 +75,14 @@ func nodesWithPrefix(prefix string) (dirs []string) {
 	return dirs
 }
 
+// dirsBeside returns the data directories that found and join may have created beside the default one.
+func dirsBeside(usual string) []string {
+	if usual == "" {
+		return nil
+	}
+	return nodesWithPrefix(usual + "-")
+}
+
 // serviceDirs returns the data directories of the services, which only root can read.
 func serviceDirs() []string {
 	return slices.DeleteFunc(nodesWithPrefix(serviceDir), func(dir string) bool {
@@ -96,11 +104,8 @@ func (e environment) localChains() []localChain {
 // the remembered ones and the chosen one.
 func (e environment) chainsWith(services []string) (chains []localChain) {
 	usual := e.dataDir()
-	if usual == "" {
-		return nil
-	}
 	choice, _ := e.choice() // gatherFacts reports a damaged file
-	unlisted := slices.DeleteFunc(slices.Concat(nodesWithPrefix(usual+"-"), services), func(dir string) bool {
+	unlisted := slices.DeleteFunc(slices.Concat(dirsBeside(usual), services), func(dir string) bool {
 		return containsDir(choice.Forgotten, dir)
 	})
 	remembered := userdir.Remembered(userdir.ListFile(e.get), hasChain)

@@ -185,7 +185,7 @@ func (e environment) forget(one localChain, arg string) error {
 			"make another chain the default with %s", one.Dir, useCommand)
 	}
 	// A crash between the two writes leaves the directory listed, so the command can be repeated.
-	countsUnlisted := containsDir(slices.Concat(nodesWithPrefix(usual+"-"), serviceDirs()), one.Dir)
+	countsUnlisted := containsDir(slices.Concat(dirsBeside(usual), serviceDirs()), one.Dir)
 	err = userdir.ChangeChoice(userdir.ChoiceFile(e.get), func(choice *userdir.Choice) {
 		if userdir.Same(choice.Dir, one.Dir) {
 			choice.Dir = ""
@@ -217,10 +217,7 @@ func (e environment) findChain(arg string) (localChain, error) {
 		}
 		return localChain{}, usagef("several directories have a chain %s, so pass one of them: %s", name, strings.Join(dirs, ", or "))
 	}
-	path, err := e.cleanSettingPath(arg, fromFlag)
-	if err == nil {
-		path, err = filepath.Abs(path)
-	}
+	path, err := filepath.Abs(arg)
 	if err != nil {
 		return localChain{}, asUsage(err)
 	}

@@ -159,19 +159,22 @@ func (l *location) printOtherChains(out *printer) {
 	case l.Origin == locate.FromCommand && l.facts.Chosen != nil:
 		out.printf("\nYou have made another chain the default. To make commands use this one, type:\n\n"+
 			"    lp2pnode chain use %s\n", shellQuote(l.Dir))
-	case len(l.Others) == 1:
-		dir := shellQuote(l.Others[0].Dir)
-		out.printf("\nThis machine also has %s. To run that chain instead, stop this node and type:\n\n"+
-			"    lp2pnode --data-dir %s\n\nTo settle which chain is the default, type %s.\n", chainName(l.Others[0]), dir, useCommand)
-	case len(l.Others) > 1:
+	case len(l.Others) > 0:
 		var names []string
 		for _, one := range l.Others {
 			if name := chainName(one); !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
-		out.printf("\nThis machine also has %s. To see their directories, type lp2pnode chain list. To run one of them "+
-			"instead, stop this node and pass its --data-dir, or make it the default with %s.\n", strings.Join(names, ", "), useCommand)
+		instead := "To run that chain instead, stop this node and type:"
+		if len(l.Others) > 1 {
+			instead = "To run another one instead, stop this node and type one of these commands:"
+		}
+		out.printf("\nThis machine also has %s. %s\n\n", strings.Join(names, ", "), instead)
+		for _, one := range l.Others {
+			out.printf("    lp2pnode --data-dir %s\n", shellQuote(one.Dir))
+		}
+		out.printf("\nTo settle which chain is the default, type %s. lp2pnode chain list shows them all.\n", useCommand)
 	}
 }
 

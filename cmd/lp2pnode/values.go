@@ -32,7 +32,7 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 // speller is like cleaner, but leaves an abbreviation as it is.
 func (e environment) speller(name string) (clean cleaner, known bool) {
 	switch strings.Trim(name, "[]") {
-	case "FILE", "FILE...", "DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO", "GLOB":
+	case "FILE", "FILE...", "DIR", "NAME|DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO", "GLOB":
 		return e.cleanPath, true
 	case "DIR|URL":
 		return e.cleanLocation, true

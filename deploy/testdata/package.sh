@@ -5,7 +5,7 @@ case $(echo /mnt/lp2pnode*) in
 # Debian's rpm knows no packages that could satisfy dependencies.
 *.rpm) install="rpm --upgrade --force-debian --nodeps" remove="rpm --erase --force-debian" zsh=site-functions ;;
 esac
-trap "journalctl --no-pager -u lp2pnode -u lp2pnode-checkpoints | tail -n 30" ERR
+trap "journalctl --no-pager -u lp2pnode -u lp2pnode@next -u lp2pnode-checkpoints | tail -n 30" ERR
 state() { systemctl is-active "${1:-lp2pnode}" || true; }
 
 $install /mnt/older.*
@@ -27,6 +27,14 @@ $install /mnt/lp2pnode*
 grep LP2P_MINE=false /etc/default/lp2pnode
 ls "/usr/share/zsh/$zsh/_lp2pnode" # where the zsh of such a system searches
 
+# An instance of the template runs another node beside it.
+printf '%s\n' LP2P_MINE=false LP2P_API=127.0.0.1:9571 LP2P_LISTEN=/ip4/0.0.0.0/tcp/9570 >/etc/default/lp2pnode@next
+systemctl enable --now lp2pnode@next
+lp2pnode status --api 127.0.0.1:9571 | grep '^data .*/lp2pnode@next$'
+[ "$(lp2pnode status | grep '^peer id')" = "$id" ]
+systemctl reload lp2pnode@next
+[ "$(HOME=/root lp2pnode chain list | grep -c ' running')" = 2 ]
+
 # The second service publishes the chain of a validator that demands a token.
 [ "$(state lp2pnode-checkpoints)" = inactive ]
 [ "$(stat -c %a /etc/default/lp2pnode-checkpoints)" = 600 ]
@@ -44,7 +52,9 @@ await "setpriv --reuid 65534 grep -s north.example.org/union $published/www/chec
 
 $remove lp2pnode
 [ "$(state)" = inactive ]
+[ "$(state lp2pnode@next)" = inactive ]
+rm /etc/default/lp2pnode@next # which is not the package's
 [ "$(state lp2pnode-checkpoints)" = inactive ]
 ls $published/data/log-keys/*.key
 [ -z "$(find /usr /etc -name '*lp2pnode*' -not -path '/usr/local/*' -not -name '*.rpmsave')" ]
-ls /var/lib/private/lp2pnode/node.key # it may own units
+ls /var/lib/private/lp2pnode{,@next}/node.key # it may own units
