@@ -105,9 +105,9 @@ func (o *options) refuseSecondNode(found openchain.Found) error {
 	}
 	for _, one := range o.env.localChains() {
 		if one.Genesis == genesis && checkUnlocked(one.Dir) == nil {
-			return usagef("%s has chain %s, which this machine already has in %s: make that the default with %s, "+
-				"or add --data-dir %s to start that node, or --data-dir %s for a second one",
-				found.Entry.Text, found.Params.ChainID, one.Dir, useCommand, shellQuote(one.Dir), shellQuote(o.node.DataDir))
+			return usagef("%s has chain %s, which this machine already has in %s: add --data-dir %s to start that node, "+
+				"or --data-dir %s for a second one, or make the first the default with %s",
+				found.Entry.Text, found.Params.ChainID, one.Dir, shellQuote(one.Dir), shellQuote(o.node.DataDir), useCommand)
 		}
 	}
 	return nil
