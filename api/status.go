@@ -204,6 +204,9 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		Consensus: params.Consensus, Rules: h.node.Ledger().RulesVersion(), Final: f.Final.Cursor, Decision: f.Final.Seq + 1, Round: f.Round, Silent: f.Silent,
 		Validators: []client.Validator{}, Proposals: []client.Proposal{}, Bonds: []client.Bond{}, Unbonding: []chain.Unbonding{},
 	}
+	if params.Consensus != "stake" {
+		out.EndPower = ending.Power(f.Final.Validators)
+	}
 	if f.Conflict != nil {
 		out.Conflict = f.Conflict.Error()
 	}

@@ -259,6 +259,9 @@ func restore(ctx context.Context, fs vfs.FS, backup, dir string, write restoreFu
 	if err == nil {
 		err = removeCatchUpNote(fs, dir) // it is about the chain that was there before
 	}
+	if err == nil {
+		err = setEndMarker(fs, dir, nil) // so is this
+	}
 	if err == nil && quick {
 		err = copyManifest(fs, backup, dir)
 	}
@@ -269,6 +272,7 @@ func restore(ctx context.Context, fs vfs.FS, backup, dir string, write restoreFu
 	if err != nil {
 		return nil, fmt.Errorf("restore to %s: %w", dir, err)
 	}
+	_ = markRestored(lock, dir, rules) // The marker is only a hint, and the node's first start writes it too.
 	b = newBackup(rules, tip)
 	b.Quick = quick
 	return b, nil

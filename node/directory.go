@@ -216,7 +216,11 @@ func (d *Directory) measureDisk() (Disk, string) {
 	d.diskMu.Lock()
 	defer d.diskMu.Unlock()
 	d.disk.Unknown, d.disk.Free = err != nil, usage.AvailBytes
-	return d.disk, dir
+	disk := d.disk
+	if d.hasEnded() { // It needs no reserve for new blocks.
+		disk.MinFree = 0
+	}
+	return disk, dir
 }
 
 // MonitorDisk pauses writes while free space is below MinFree, until ctx ends. onChange gets the

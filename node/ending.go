@@ -7,6 +7,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -22,20 +27,41 @@ func (d *Directory) updateEndMarker() {
 	if d.ledger == nil || d.store.ReadOnly() {
 		return
 	}
-	fs, path := d.cfg.FS, d.cfg.path(ending.MarkerFile)
+	if err := setEndMarker(d.cfg.FS, d.cfg.dir, ending.LastBlock(d.ledger)); err != nil {
+		d.cfg.Logger.Warn("cannot note whether the ledger has ended", "dir", d.cfg.dir, "error", err)
+	}
+}
+
+// setEndMarker writes the marker of a last block, or removes the marker if last is nil.
+func setEndMarker(fs vfs.FS, dir string, last *ending.Block) error {
+	path := fs.PathJoin(dir, ending.MarkerFile)
 	old, err := readFile(fs, path, ending.MaxMarkerBytes)
-	isAbsent := errors.Is(err, os.ErrNotExist)
-	switch last := ending.LastBlock(d.ledger); {
-	case last == nil && isAbsent, last != nil && bytes.Equal(old, last.Marker()):
-		return
+	switch {
+	case last == nil && errors.Is(err, os.ErrNotExist):
+		return nil
 	case last == nil:
-		err = fs.Remove(path)
-	default:
-		err = newfile.Replace(fs, path, last.Marker())
+		return fs.Remove(path)
+	case bytes.Equal(old, last.Marker()):
+		return nil
 	}
+	return newfile.Replace(fs, path, last.Marker())
+}
+
+// markRestored writes the marker into a directory whose restored chain has ended, before any node has opened it.
+func markRestored(lock *store.Lock, dir string, rules *chain.Rules) (err error) {
+	if rules.Params.Validators == nil {
+		return nil
+	}
+	st, err := store.Open(lock, rules, store.Options{ReadOnly: true})
 	if err != nil {
-		d.cfg.Logger.Warn("cannot note whether the ledger has ended", "path", path, "error", err)
+		return err
 	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	l, err := ledger.Open(st, rules, ledger.Config{})
+	if err != nil {
+		return err
+	}
+	return setEndMarker(lock.FS(), dir, ending.LastBlock(l))
 }
 
 // watchEnd waits until the ledger has ended or ctx does. A running node cannot leave the end again.

@@ -30,6 +30,7 @@ func (n *Node) facts() *health.Facts {
 	sync := n.net.Sync()
 	f := &health.Facts{
 		Params: n.cfg.Params, Self: n.key.address, Running: n.isRunning(), Uptime: n.cfg.Now().Sub(n.started),
+		Ended:    n.whyEnded(),
 		Found:    n.conditions.Reported(),
 		Peers:    n.peerFacts(),
 		Tip:      health.Tip{Height: n.ledger.Tip().Tip.Height, Age: n.TipAge()},

@@ -204,6 +204,9 @@ func (s scrape) finality(n *Node) {
 	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has equivocated.", "validator")
 	missing := s.series(gauge, "lp2pnode_validator_missing", "1 if another validator does not vote while others do, or has disconnected and not voted since.", "validator")
 	conflicting := s.series(gauge, "lp2pnode_validator_conflicting_blocks", "1 if a validator has repeatedly signed two children of one parent, and last did so within an hour.", "validator")
+	if n.hasEnded() { // Nobody votes any more, so the series of the validators end too.
+		return
+	}
 	for _, v := range f.Validators {
 		conflicting(oneIf(v.ConflictingBlocks != ""), string(v.Address))
 		missing(oneIf(v.Missing != ""), string(v.Address))

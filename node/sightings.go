@@ -4,6 +4,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -21,6 +22,10 @@ func findMissing(n *Node, validators []Validator) {
 	}
 	for i, v := range validators {
 		if v.Address == n.key.address { // Finality.Silent is about this one
+			continue
+		}
+		if v.Address == ending.Address {
+			validators[i].Missing = "it has no key, and too little power to end the ledger: vote to remove it, or end the ledger"
 			continue
 		}
 		seen := sightings[v.Address]

@@ -79,7 +79,7 @@ func (s *sender) voteToEnd(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if !ballot.HasCast(before, s.key.Address(), b) {
+	if !ballot.HasEnded(before) && !ballot.HasCast(before, s.key.Address(), b) {
 		if err := s.castEnd(ctx, status.ChainID, before, b); err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 	case status.Ended != nil:
 		return s.showEnd(status)
 	case tally.Decided:
-		return errors.New("the vote has passed, but the node does not report the end: upgrade it (lp2pnode help upgrading)")
+		return errors.New("the vote has passed, but this node has adopted a later recovery: let it catch up, and repeat the command")
 	case !ballot.HasCast(v, s.key.Address(), b):
 		return errors.New("the validators have changed meanwhile, which discards all open votes: repeat the command")
 	}

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
@@ -72,6 +74,9 @@ func printValidators(out *printer, v *client.Validators) {
 			voted = ago(one.LastVote)
 		}
 		var notes []string
+		if one.Address == ending.Address {
+			notes = append(notes, "the keyless validator that ends a ledger")
+		}
 		if one.Missing != "" {
 			notes = append(notes, "MISSING: "+one.Missing)
 		}
@@ -83,7 +88,11 @@ func printValidators(out *printer, v *client.Validators) {
 		}
 		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
-	out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
+	if ballot.HasEnded(v) {
+		out.printf("\nThe validators have ended the ledger with block %d.\n", v.Final.Height)
+	} else {
+		out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
+	}
 	if v.Rules > 0 { // earlier releases do not say
 		out.printf("Rules %d are in force.\n", v.Rules)
 	}
@@ -162,6 +171,9 @@ it back.` + aboutQuorum,
 		case i >= 0 && b.Power == before.Validators[i].Power:
 			return fmt.Errorf("%s is a validator already, with power %d; to take back a vote on it, run lp2pnode validator withdraw", b.Validator, b.Power)
 		}
+		if ballot.Ends(before, b) {
+			fmt.Fprintf(c.err, "warning: this is a vote to end the ledger, for which lp2pnode chain end is the usual command\n\n%s\n\n", aboutEnd)
+		}
 		s.fee = cmp.Or(s.fee, "0") // orders of validators need none
 		tx, err := s.sendOrder(ctx, chain.Transaction{Data: chain.ProposeOrder(b.Validator, b.Power)})
 		if err != nil {
@@ -172,12 +184,20 @@ it back.` + aboutQuorum,
 	})
 }
 
-// showProposal says how far a proposal is after the command has sent it.
+// countTime is how long showProposal waits for the block of a deciding vote to become final.
+const countTime = 3 * time.Second
+
+// showProposal says how far a proposal is after the command has sent it. v is from before that, and serves if the node
+// cannot count the votes in time.
 func (c *cli) showProposal(ctx context.Context, s *sender, tx *sent, v *client.Validators, b chain.Ballot) error {
-	if now, err := s.node.Validators(ctx); err == nil { // the order is sent, whatever this request does
+	counting, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	if now, err := ballot.AwaitCount(counting, s.node, s.key.Address(), b); err == nil { // the order is sent, whatever this request does
 		v = now
 	}
 	switch {
+	case ballot.HasEnded(v):
+		return c.showf(tx, "The proposal has taken effect: the ledger has ended with block %d.\n", v.Final.Height)
 	case !job.Count(b, v, nil).Decided:
 		return c.showf(tx, "You propose to %s.\nOther votes count once they are in a block. lp2pnode validator list shows how far it is.\n", ballotText(v, b, s.key.Address()))
 	case b.Power == 0:

@@ -91,6 +91,8 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	}
 	f, err := recovery.AtTip(chain.Cursor{Height: status.Height, Hash: status.Tip}, state.Final, state.Decision, validators, bonds)
 	switch {
+	case status.Ended != nil:
+		return fmt.Errorf(`the validators have ended the ledger with block %d, and a recovery needs a later block: see "If the end was forged" in lp2pnode help recovery`, status.Ended.Height)
 	case errors.Is(err, recovery.ErrTipIsFinal) && time.Until(time.UnixMilli(int64(status.TipTimestamp))) > time.Minute:
 		return fmt.Errorf("block %d, the tip, is final and ahead of this clock: that needs another recovery first; see --clock in lp2pnode validator recover --help", status.Height)
 	case errors.Is(err, recovery.ErrTipIsFinal):

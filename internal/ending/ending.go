@@ -40,12 +40,13 @@ func Ends(v chain.Validators, b chain.Ballot) bool {
 	return HasEnded(after)
 }
 
-// Ballot returns the ballot with which these validators end their ledger, or why they cannot. It gives the keyless
-// validator the least power that suffices, because that validator owns turns too, and the others still have to produce
-// the last block.
+// Power returns the least power with which the keyless validator ends a ledger. It should get no more, because it owns
+// turns too, and the others still have to produce the last block.
+func Power(v chain.Validators) uint64 { return (v.Total() - v[Address] + 1) / 2 }
+
+// Ballot returns the ballot with which these validators end their ledger, or why they cannot.
 func Ballot(v chain.Validators) (chain.Ballot, error) {
-	others := v.Total() - v[Address]
-	b := chain.Ballot{Validator: Address, Power: (others + 1) / 2}
+	b := chain.Ballot{Validator: Address, Power: Power(v)}
 	if v[Address] == 0 && len(v) >= chain.MaxValidators {
 		return b, fmt.Errorf("the end takes the place of a validator, and all %d places are taken: remove a validator first", chain.MaxValidators)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
 // joinTime is how long a new node may take to sync.
@@ -93,6 +94,12 @@ func (n *Node) checkWork() error {
 	}
 	if stored.Tip.Hash != tip.Tip.Hash {
 		return fmt.Errorf("want the stored tip %s, got %s", stored.Tip.Hash, tip.Tip.Hash)
+	}
+	if ending.Holds(n.Ledger()) { // No block above the last one counts.
+		if final := n.Ledger().Final(); tip.Tip.Hash != final.Hash {
+			return fmt.Errorf("the ledger has ended with block %d, but its tip is block %d", final.Height, tip.Tip.Height)
+		}
+		return nil
 	}
 	final, abandoned := n.Ledger().Final(), map[chain.Hash]bool{}
 	for height := final.Height; ; height++ {

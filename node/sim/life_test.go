@@ -96,6 +96,9 @@ func (l *life) live(mode rulesMode, actions int) {
 	}
 	l.t.Logf("%.1f years, %d records in %d blocks, %d keys, %d recoveries; finality returned within %v; %d returns by address and %d by invitation",
 		float64(time.Since(founded))/float64(year), len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest, l.returnsByAddress, l.returnsByInvitation)
+	if l.cfg.Seed%3 != 0 {
+		l.endLedger()
+	}
 }
 
 // foundConsortium starts with four validators or, for every other seed, with one that adds the others.

@@ -78,7 +78,7 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 		if IsPlaceholder(p.Ballot) {
 			continue
 		}
-		if usual, _ := ending.Ballot(powers(v)); p.Ballot == usual {
+		if p.Validator == ending.Address && p.Power == v.EndPower {
 			add("validator", ValidatorGoal(v, p.Ballot), job.Count(p.Ballot, v, nil), "chain end NAME, with the name of the ledger")
 			continue
 		}

@@ -34,7 +34,6 @@ const (
 	Liveness                 // it fails a check of /livez
 	Warning                  // it needs an operator, although the node is ready
 	APIWarning               // a Warning that the API adds, from what only the API knows
-	State                    // it is no problem, and the status has a field for it
 )
 
 // Row describes a cause.

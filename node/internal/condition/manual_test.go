@@ -85,10 +85,11 @@ func TestManualNamesEffectsThatAreEnforcedElsewhere(t *testing.T) {
 func TestEachRowIsComplete(t *testing.T) {
 	for cause, r := range table {
 		isShown := func(o Row) bool { return o.Code == r.Code && o.Report != Unreported }
+		isNoProblem := Cause(cause) == Starting || Cause(cause) == Ended
 		switch {
 		case r.Report != Unreported && slices.Contains([]string{r.Code, r.Check, r.Meaning}, ""):
 			t.Errorf("cause %d needs a code, a check and a meaning", cause)
-		case r.Report == Unreported && (r.Effects == 0 || Cause(cause) != Starting && !slices.ContainsFunc(table[:], isShown)):
+		case r.Report == Unreported && (r.Effects == 0 || !isNoProblem && !slices.ContainsFunc(table[:], isShown)):
 			t.Errorf("cause %d has no effect, or no view shows its code", cause)
 		}
 	}
@@ -101,5 +102,19 @@ func TestOnlyTheProbesOfAnEffectAreAsked(t *testing.T) {
 	probes[WrongCopy] = func() string { return "wrong" }
 	if got := probes.Why(NoAnswers); got != (Finding{WrongCopy, "wrong"}) {
 		t.Errorf("want the wrong copy, got %+v", got)
+	}
+}
+
+func TestOnlyFaultsOfTheChainHoldAfterTheEnd(t *testing.T) {
+	var probes Probes
+	probes[Alone] = func() string { return "alone" }
+	probes[WritesPaused] = func() string { return "full" }
+	probes[Ended] = func() string { return "ended" }
+	if got := probes.Why(Behind); got.Holds() {
+		t.Errorf("want an archive that is not behind, got %+v", got)
+	}
+	probes[Conflict] = func() string { return "two histories" }
+	if got := probes.Why(Behind); got.Cause != Conflict {
+		t.Errorf("want the conflict, got %+v", got)
 	}
 }

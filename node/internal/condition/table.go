@@ -77,11 +77,9 @@ const (
 )
 
 var table = [count]Row{
-	// The ledger itself refuses transactions then, with an error that clients take as final.
-	Ended: {
-		Code: ending.Code, Check: "tip", Report: State, Effects: NoBlocks | NoVotes, EnforcedElsewhere: NoTransactions,
-		Meaning: "The validators have ended the ledger, and the node serves it as an archive.",
-	},
+	// The end is no problem, and the status has a field for it. The ledger itself refuses transactions then,
+	// with an error that clients take as final.
+	Ended: {Code: ending.Code, Effects: NoBlocks | NoVotes, EnforcedElsewhere: NoTransactions},
 	// The ledger itself refuses blocks and transactions then, and the finalizer casts no votes that it cannot store.
 	WritesPaused: {
 		Code: "writes_paused", Check: "disk", Report: Readiness, Effects: NoBlocks | Behind, BehindWhy: "it stores no new blocks",

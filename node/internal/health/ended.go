@@ -1,14 +1,10 @@
 package health
 
-import (
-	"slices"
-
-	"github.com/lp2pnode/lp2pnode/node/internal/condition"
-)
+import "slices"
 
 // An ended ledger is an archive, which needs no peers, new blocks, votes, free space or clock.
 
-func (f *Facts) hasEnded() bool { return f.holds(condition.Ended) }
+func (f *Facts) hasEnded() bool { return f.Ended != "" }
 
 // archiveChecks has the same names as liveChecks, so that a monitor which reads one of them goes on working.
 func archiveChecks(f *Facts) []Check {
@@ -18,7 +14,7 @@ func archiveChecks(f *Facts) []Check {
 	}
 	return []Check{
 		peers,
-		passed("tip", "%s", f.Found[condition.Ended]),
+		passed("tip", "%s", f.Ended),
 		passed("sync", "this node has the last block"),
 		passed("disk", "an ended ledger does not grow"),
 		passed("clock", "an ended ledger does not depend on it"),

@@ -16,6 +16,8 @@ type Facts struct {
 	Running bool          // false in a dry run, which has no network
 	Uptime  time.Duration // since the node was opened
 
+	Ended string // names the last block if the validators have ended the ledger, or is ""
+
 	// Found has the sentence of each reported cause whose probe has found it.
 	Found map[condition.Cause]string
 

@@ -1,0 +1,75 @@
+package ballot
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
+)
+
+func address(name string) chain.Address {
+	key := sha256.Sum256([]byte(name))
+	return chain.AddressOf(key[:])
+}
+
+func TestCountWaitsOnlyWhileAVoteIsOutOfSight(t *testing.T) {
+	b := chain.Ballot{Validator: address("new"), Power: 1}
+	var four []client.Validator
+	for _, name := range []string{"a", "b", "c", "me"} {
+		four = append(four, client.Validator{Address: address(name), Power: 1})
+	}
+	open := client.Validators{Validators: four, Proposals: []client.Proposal{{Voter: address("a"), Ballot: b}, {Voter: address("b"), Ballot: b}}}
+	unseen := client.Validators{Validators: four, Final: chain.Cursor{Height: 8}}
+	discarded := client.Validators{Validators: four, Final: chain.Cursor{Height: 9}}
+	decided := client.Validators{Validators: append(four[:4:4], client.Validator{Address: address("new"), Power: 1})}
+	for name, c := range map[string]struct {
+		answers   []client.Validators
+		pending   uint64
+		power     uint64
+		isDecided bool
+	}{
+		"in the mempool": {[]client.Validators{open}, 1, 3, false},
+		"deciding":       {[]client.Validators{unseen, unseen, decided}, 0, 1, true},
+		"discarded":      {[]client.Validators{unseen, discarded}, 0, 1, false},
+	} {
+		var asked atomic.Int64
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var answer any = client.Status{ChainID: "test", Genesis: chain.Hash{1}, Height: 9}
+			if strings.HasSuffix(r.URL.Path, "/validators") {
+				answer = c.answers[min(int(asked.Add(1)), len(c.answers))-1]
+			} else if strings.Contains(r.URL.Path, "/accounts/") {
+				answer = client.Account{NextNonce: c.pending}
+			}
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(answer)
+		}))
+		v, err := AwaitCount(t.Context(), client.New(server.URL), address("me"), b)
+		server.Close()
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		tally := job.Count(b, v, nil, address("me"))
+		if tally.Power != c.power || tally.Decided != c.isDecided || int(asked.Load()) != len(c.answers) {
+			t.Errorf("%s: got %+v after %d requests", name, tally, asked.Load())
+		}
+	}
+}
+
+func TestOnlyAnUpgradedValidatorVotesToEnd(t *testing.T) {
+	v := &client.Validators{Validators: []client.Validator{{Address: address("me"), Power: 3}}}
+	if _, err := ToEnd(v, address("me")); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		t.Errorf("want the node of an earlier release refused, got %v", err)
+	}
+	v.EndPower = 2
+	if b, err := ToEnd(v, address("me")); err != nil || b != (chain.Ballot{Validator: ending.Address, Power: 2}) {
+		t.Errorf("got %+v, %v", b, err)
+	}
+}
