@@ -54,6 +54,8 @@ func (a *Admission) openMembers(firstRun bool) error {
 		n.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits no other peer",
 			"fix", "if this node is neither a member nor a validator, ask the owner of the network to run lp2pnode member add "+
 				string(n.key.address)+"; to make a new network, start once without --bootstrap")
+	case n.hasEnded() && (wasMember || !cfg.MembersOnly): // An export has no member list, and an archive needs no peers.
+		n.log.Info("this node has no member list, so it serves the ended ledger without peers")
 	case defaults.Closed(cfg.Params) && !cfg.MembersOnly:
 		return fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoMemberList)
 	case wasMember:

@@ -76,6 +76,9 @@ func (n *Node) Refetching() string {
 
 // hasRefetched reports whether the node has all that it must wait for.
 func (n *Node) hasRefetched(ctx context.Context, aside *store.Aside) bool {
+	if n.hasEnded() { // The damaged store may have had blocks above the end, and no roll call finds a quorum.
+		return n.ledger.Final().Height >= aside.Final.Height
+	}
 	return n.hasReachedTipOf(aside) || n.hasAllFinalBlocks(ctx, aside)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"testing"
@@ -227,4 +228,31 @@ func TestRecoveryAfterTheEndIsSyncedAsUsual(t *testing.T) {
 		s.voteToEnd(s.Nodes[:3]...)
 		s.requireEnd(s.Running()...)
 	})
+}
+
+func TestRepairKeepsTheEnd(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for kind, harm := range map[string]string{"chain/.sst": "flip", "chain/MANIFEST-": "delete"} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := quickConfig(4)
+			cfg.Log = slog.LevelError + 1
+			s := newResting(t, pairRules, cfg, nil)
+			last := s.end()
+			n := s.Nodes[3]
+			if kind == "chain/.sst" {
+				s.restartWith(n, func(*node.Config) {}) // which writes a table
+			} else {
+				s.growAboveEnd(n) // The damaged store then has a tip that no peer can send.
+			}
+			s.Leave(n)
+			files := n.filesByKind()[kind]
+			n.harm(files[len(files)-1], harm, s.rng)
+			n.follower = newFollower()
+			s.Restart(n)
+			time.Sleep(firstScrub)
+			s.await("a whole store", 2*time.Minute, n.isWhole)
+			s.requireArchive(n, last)
+			must(0, n.Node.Store().Verify(t.Context(), nil))
+		})
+	}
 }
