@@ -36,6 +36,9 @@ type Usage struct {
 func (n *Node) Usage() Usage {
 	n.usage.measureFirst(n)
 	disk := n.diskFacts()
+	if n.hasEnded() {
+		disk.Week.BytesPerDay = 0
+	}
 	u := Usage{GrowthPerDay: uint64(disk.Week.BytesPerDay), DaysLeft: disk.DaysLeft(), Pace: n.cfg.Pace}
 	if m, ok := n.store.Metrics(); ok {
 		u.StoreBytes = m.DiskSpaceUsage()
@@ -51,6 +54,9 @@ func (n *Node) Usage() Usage {
 
 // Notes returns what an operator should plan for, although nothing is wrong yet.
 func (n *Node) Notes() []Check {
+	if n.hasEnded() {
+		return nil
+	}
 	disk := health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()})
 	return checksOf(append(disk, health.OwnHashLimit(n.ownHashLimit())...))
 }

@@ -248,6 +248,7 @@ type Validators struct {
 	Validators []Validator       `json:"validators" doc:"the validators of this decision, sorted by address"`
 	Silent     string            `json:"silent,omitempty" doc:"why this node does not vote although it is a validator"`
 	Conflict   string            `json:"conflict,omitempty" doc:"why nothing becomes final any more: validators with more than a third of the power lied"`
+	EndPower   uint64            `json:"end_power,omitempty" doc:"the power that a vote to end the ledger gives the keyless validator; absent with stake, and earlier releases do not send it"`
 	Proposals  []Proposal        `json:"proposals" doc:"open proposals, by voter; not with stake"`
 	Bonds      []Bond            `json:"bonds" doc:"by address; only with stake"`
 	Unbonding  []chain.Unbonding `json:"unbonding" doc:"amounts that will be paid out, in this order; only with stake"`

@@ -31,14 +31,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not been synced for a quarter of an hour"
           description: It may be catching up slowly, but it may also need an upgrade, have seen a conflict of the validators, or have a wrong or damaged store. `lp2pnode status --ready` names the cause.
+      - record: lp2pnode:height_spread_blocks
+        # One job can have several chains, such as an ended ledger and its successor.
+        expr: |
+          max by (job, genesis) (lp2pnode_height_blocks * on (instance, job) group_left (genesis) lp2pnode_info or on (instance, job) lp2pnode_height_blocks)
+            - min by (job, genesis) (lp2pnode_height_blocks * on (instance, job) group_left (genesis) lp2pnode_info or on (instance, job) lp2pnode_height_blocks)
       - alert: NodesApart
         # With short slots or pairs, many blocks come between the scrapes of two nodes, so a minute's worth is no reason.
         expr: |
-          max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks) > 10
-            unless (max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks))
-              * max by (job) (lp2pnode_block_interval_seconds) < 60
-            unless max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks)
-              < 60 * max by (job) (deriv(lp2pnode_height_blocks[5m]))
+          lp2pnode:height_spread_blocks > 10
+            unless lp2pnode:height_spread_blocks * on (job) group_left () max by (job) (lp2pnode_block_interval_seconds) < 60
+            unless lp2pnode:height_spread_blocks < on (job) group_left () (60 * max by (job) (deriv(lp2pnode_height_blocks[5m])))
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -162,6 +162,23 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="NodesApart"}', value: 1}
+  - name: NodesApart beside an ended ledger
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_info{genesis="old", instance="a:9471", job="lp2pnode"}', values: '1x30'}
+      - {series: 'lp2pnode_info{genesis="new", instance="b:9471", job="lp2pnode"}', values: '1x30'}
+      - {series: 'lp2pnode_info{genesis="new", instance="c:9471", job="lp2pnode"}', values: '1x30'}
+      - {series: 'lp2pnode_height_blocks{instance="a:9471", job="lp2pnode"}', values: '9000x30'}
+      - {series: 'lp2pnode_height_blocks{instance="b:9471", job="lp2pnode"}', values: '100x30'}
+      - {series: 'lp2pnode_height_blocks{instance="c:9471", job="lp2pnode"}', values: '100+1x30'}
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname, genesis) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 28m
+        expr: count by (alertname, genesis) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="NodesApart", genesis="new"}', value: 1}
   - name: NodesApart with short slots
     interval: 1m
     input_series:

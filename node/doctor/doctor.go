@@ -120,9 +120,11 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		run  func(context.Context) []Result
 	}{
 		{"node", c.checkNode},
+		{"ledger", c.checkEnd},
 		{"mining", c.checkMining},
 		{"mining", c.checkHashLimit},
 		{"validators", c.checkValidators},
+		{"votes", c.checkVotesToEnd},
 		{"votes", c.checkVotes},
 		{"votes", c.checkOldVotes},
 		{"members", c.checkRemnants},
@@ -145,7 +147,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},
 	} {
-		if c.isMoot(check.name) {
+		if c.isMoot(check.name) || c.isPastEnd(check.name) {
 			continue
 		}
 		for _, r := range check.run(ctx) {
