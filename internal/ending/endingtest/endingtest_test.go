@@ -7,6 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -33,6 +34,7 @@ func TestExportOfAPermissionedLedgerStartsUnderAnotherKey(t *testing.T) {
 	cfg := Config()
 	cfg.Params.Reward = 0
 	cfg.Params.Organisations = map[string]chain.Address{"north": chain.AddressOf(bytes.Repeat([]byte{7}, 32))}
+	cfg.Params.Allocations = map[chain.Address]uint64{defaults.ClosedMark: 1}
 	cfg.MembersOnly = true
 	n := nodetest.Start(t, cfg)
 	last := End(t, n.Node)
