@@ -13,7 +13,7 @@ import (
 var readings = [][]string{
 	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
-	{"docs/by-hand.md"},
+	{"docs/by-hand.md", "docs/directories.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
@@ -46,7 +46,7 @@ var examples = strings.NewReplacer(
 	"2026-03 --until 2026-03", "$SINCE --until $UNTIL", " KEY ", " $KEY ",
 	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
 	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
-	"config check FILE", "config check node.toml",
+	"config check FILE", "config check node.toml", "/mnt/large/", "~/large/",
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
@@ -81,6 +81,13 @@ func (r *reader) prepare(page, line string) {
 			" -subj /CN=ledger.example.org -addext subjectAltName=DNS:ledger.example.org")
 	case page == "docs/defence.md" && has("ban add"):
 		r.join("lp2pnode --genesis lan.json --bootstrap 127.0.0.1:9470")
+	case has("chain forget ~/restore-drill"):
+		r.start("lp2pnode --genesis lan.json --data-dir ~/restore-drill")
+		r.stop()
+	case has("mv ~/our-lab /mnt/large/"):
+		r.start("lp2pnode --genesis lan.json --data-dir ~/our-lab")
+		r.stop()
+		r.output("mkdir ~/large")
 	case has("config check FILE"):
 		r.output("cp lan.json our-lab.json")
 	case has("--bootstrap /ip4/192.0.2.7/"):
