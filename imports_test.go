@@ -126,7 +126,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain internal/ending"},
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "internal/problems api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
-	{"api", "HTTP API and event stream", "internal/chainview internal/group/departure internal/problems api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap internal/ending"},
+	{"api", "HTTP API and event stream", "internal/chainview internal/group/departure internal/problems api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap internal/ending internal/ending/hooks"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet p2p"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
 	{"internal/ending/endingtest", "ends ledgers for tests", "chain internal/ending node node/nodetest"},

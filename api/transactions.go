@@ -173,6 +173,7 @@ func (h *handlers) submitLines(ctx context.Context, lines [][]byte, outcomes []c
 // verifyAndSubmit checks the signatures in one batch, and submits the valid transactions with one
 // sync of the disk. It returns an error or nil for each.
 func (h *handlers) verifyAndSubmit(ctx context.Context, txs []*chain.Transaction) []error {
+	awaitLastBlock(ctx, h.node.Ledger())
 	if h.node.Rules().VerifyTransactions(txs) == nil {
 		return h.node.SubmitTransactions(ctx, txs...)
 	}

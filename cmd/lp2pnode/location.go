@@ -95,7 +95,7 @@ func (c *cli) locate(ctx context.Context, p locate.Purpose, to *target) {
 		return
 	}
 	api := l.nodeClient()
-	l.admits = func(key chain.Address) bool { return brokenRule(api.CheckWriter(ctx, key)).Rule != chain.RuleWriter }
+	l.admits = func(key chain.Address) bool { return isAdmitted(ctx, api, key) }
 	if l.NamesNode {
 		name := describeNode(l.Node, api)
 		l.nameChain = sync.OnceFunc(func() { fmt.Fprintf(c.err, "Using %s.\n", name) })

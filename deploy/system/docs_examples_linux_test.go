@@ -21,9 +21,9 @@ var readings = [][]string{
 	{"docs/access.md", "docs/defence.md", "docs/configuration.md", "docs/errors.md"},
 }
 
-// procedures are the pages that need several validators. TestValidatorProceduresAsWritten and
+// procedures are the pages that need several validators. TestValidatorProceduresAsWritten, TestSuccessionAsWritten and
 // TestLifeOfOrganisationsAsWritten fail if they leave out a command of these.
-var procedures = []string{"docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
+var procedures = []string{"docs/ending.md", "docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
 
 // notRun matches the commands that TestDocumentedCommands leaves out.
 var notRun = regexp.MustCompile(strings.Join([]string{
