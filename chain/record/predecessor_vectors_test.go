@@ -17,6 +17,14 @@ type predecessorVectors struct {
 	Genesis      chain.Params        `json:"genesis"`
 	Predecessors []chain.Params      `json:"predecessors"`
 	Vectors      []predecessorVector `json:"vectors"`
+	Ended        endedVector         `json:"ended"`
+}
+
+// endedVector is the warning for a current record at a node whose ledger has ended.
+type endedVector struct {
+	Timestamp int64       `json:"timestamp"` // of the last block, Unix ms
+	Code      record.Code `json:"code"`
+	Words     string      `json:"words"` // in the first line and in the notice
 }
 
 type predecessorVector struct {
@@ -53,7 +61,7 @@ func successionVectors() predecessorVectors {
 		{"a predecessor's receipt after a recovery", recovered, report, record.NotProved, record.CodeUntrustedRecovery, "union", "recovery"},
 		{"a forged signature in the predecessor's blocks", genuine(ledger("union", stranger)), report, record.NotValid, record.CodeUnsigned, "", notSigned},
 		{"an unknown chain", genuine(ledger("other", sender)), report, record.NotValid, record.CodeUnsigned, "", notSigned},
-	}}
+	}, endedVector{1_768_478_500_000, record.CodeLedgerEnded, "as of 15 Jan 2026 12:01:40 UTC, when the ledger ended"}}
 }
 
 func TestPredecessorVectorsAreCurrent(t *testing.T) {
@@ -109,7 +117,7 @@ func TestOnlyANodeOfThePredecessorKnowsTheStatus(t *testing.T) {
 	present, earlier := must(chain.NewRules(all.Genesis)), must(chain.NewRules(all.Predecessors[1]))
 	raw := []byte(all.Vectors[1].Receipt)
 	r := must(record.ParseReceipt(raw))
-	node := record.Node{Name: "the node", Genesis: present, Block: r.Tip.Hash, Final: true, Ended: time.UnixMilli(1_768_478_500_000)}
+	node := record.Node{Name: "the node", Genesis: present, Block: r.Tip.Hash, Final: true, Ended: time.UnixMilli(all.Ended.Timestamp)}
 	o := record.Options{
 		Genesis: present, Predecessors: []*chain.Rules{earlier}, Current: true, Node: &node, Standing: &record.Standing{Status: record.Current},
 	}
@@ -118,9 +126,8 @@ func TestOnlyANodeOfThePredecessorKnowsTheStatus(t *testing.T) {
 	}
 	node.Genesis = earlier
 	got := record.Verify(raw, o)
-	const asOfEnd = "as of 15 Jan 2026 12:01:40 UTC, when the ledger ended"
-	isWarned := slices.Contains(got.Findings(), record.Finding{Code: record.CodeLedgerEnded, Result: record.Valid})
-	isSaid := strings.Contains(got.Summary, asOfEnd) && strings.Contains(got.Notice, asOfEnd)
+	isWarned := slices.Contains(got.Findings(), record.Finding{Code: all.Ended.Code, Result: record.Valid})
+	isSaid := strings.Contains(got.Summary, all.Ended.Words) && strings.Contains(got.Notice, all.Ended.Words)
 	if got.Result != record.Valid || got.Status != record.Current || !isWarned || !isSaid {
 		t.Errorf("at an ended node of the predecessor: got %s, status %s: %s", got, got.Status, got.Notice)
 	}

@@ -148,7 +148,7 @@ func requireCure(t *testing.T, typed, cure string) {
 	if code == exitSuccess {
 		t.Fatalf("lp2pnode %s succeeds: %s", typed, stdout)
 	}
-	if strings.HasPrefix(typed, "verify") {
+	if strings.HasPrefix(typed, "verify") && code == exitFailure {
 		if !strings.Contains(stdout, cure) {
 			t.Errorf("lp2pnode %s: want %q in the verdict, got\n%s%s", typed, cure, stdout, stderr)
 		}

@@ -451,7 +451,7 @@ func (s *verdictSweep) checkCoverage(t *testing.T) {
 		}
 	}
 	var vectors string
-	for _, name := range []string{"verdicts", "batches", "names", "witnesses"} {
+	for _, name := range []string{"verdicts", "batches", "names", "witnesses", "predecessors"} {
 		vectors += read("../../chain/record/testdata/" + name + ".json")
 	}
 	for _, other := range [][3]string{ // these need an authority, or a file that cannot be read

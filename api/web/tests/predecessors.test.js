@@ -37,7 +37,7 @@ test("a genesis file of the user sets the predecessors aside", async () => {
 });
 
 test("the status from an ended ledger is as of its end", async () => {
-  const found = await verdictOn(all.vectors[0], async () => ({ ...await current(), ended: 1768478500000 }));
-  assert.deepEqual([found.result, found.code, found.status], ["VALID", "ledger_ended", "current"]);
-  for (const words of [found.summary, found.notice]) assert.match(words, /as of 15 Jan 2026 12:01:40 UTC, when the ledger ended/);
+  const found = await verdictOn(all.vectors[0], async () => ({ ...await current(), ended: all.ended.timestamp }));
+  assert.deepEqual([found.result, found.code, found.status], ["VALID", all.ended.code, "current"]);
+  for (const words of [found.summary, found.notice]) assert.ok(words.includes(all.ended.words), words);
 });
