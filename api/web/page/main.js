@@ -188,7 +188,7 @@ function watchSearch(live) {
  * @param {Live} live
  */
 function watchGenesis(live) {
-  const draw = () => update(byID("genesis"), live.status && ["Genesis hash ", copyable(live.status.genesis)]);
+  const draw = () => update(byID("genesishash"), live.status && ["Genesis hash ", copyable(live.status.genesis)]);
   draw();
   live.addEventListener("status", draw);
 }
