@@ -8,9 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 // The keys of the chain of newConsortium.
@@ -33,6 +37,50 @@ func newConsortium(t *testing.T) *testNode {
 	n.add(t, n.sign(northKey, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(n.request("north", writerKey))}))
 	n.mine(t, testAddress)
 	return n
+}
+
+func TestValidatorThatWasNeverAPeerHasTheNameInItsBlocks(t *testing.T) {
+	_, administrator := keyOf(northKey)
+	for note, want := range map[string]string{"north": "north", "any text": ""} {
+		cfg := toyConfig()
+		cfg.FS = vfs.NewMem()
+		cfg.DataDir = "/validator"
+		validator, err := node.Address(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg.Params.Consensus = "authority"
+		cfg.Params.BlockIntervalMS = 100
+		cfg.Params.InitialDifficulty = 1
+		cfg.Params.RetargetWindow = 0
+		cfg.Params.MaxDataBytes = 2048
+		cfg.Params.Validators = chain.Validators{validator: 1}
+		cfg.Params.Organisations = map[string]chain.Address{"north": administrator}
+		follower := toyConfig()
+		follower.Params = cfg.Params
+		n := openNode(t, follower)
+
+		cfg.Mine = true
+		cfg.MineAlone = true
+		cfg.BlockData = note
+		producer := nodetest.Start(t, cfg)
+		nodetest.AwaitHeight(t, 1, producer)
+		hash, err := producer.Store().HashAt(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		block, err := producer.Store().Block(hash)
+		if err == nil {
+			_, err = n.ledger.AddBlocks(chain.Source{Origin: chain.FromGossip}, block)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, c := serve(t, n)
+		if got, err := c.Validators(t.Context()); err != nil || got.Validators[0].Name != want {
+			t.Errorf("with the note %q, want the name %q, got %+v, %v", note, want, got, err)
+		}
+	}
 }
 
 func TestEveryViewOfARecordHasItsOrganisation(t *testing.T) {
