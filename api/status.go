@@ -193,6 +193,25 @@ func nameIn(agent string) string {
 	return name
 }
 
+// nameInBlocks returns the organisation that a validator has named in its latest block, or "". A node's name is
+// the default note of its blocks, so it outlasts the node's connections. Other notes may be any text.
+func (h *handlers) nameInBlocks(validator chain.Address, organisations map[string]chain.Address) string {
+	const searched = 16 // The history also has the validator's own transactions.
+
+	// With proof of work, anybody can put the validator's address into a block.
+	if len(organisations) == 0 || !h.node.Rules().Params.ByTurns() {
+		return ""
+	}
+	history, _ := h.node.Store().History(validator, nil, searched) // A name is not worth an error.
+	for _, at := range history {
+		header, err := h.node.Store().HeaderAt(at.Height)
+		if _, isKnown := organisations[header.Data]; err == nil && header.Miner == validator && isKnown {
+			return header.Data
+		}
+	}
+	return ""
+}
+
 // validators returns the validators, and the register at the tip.
 func (h *handlers) validators(context.Context, *struct{}) (*output[client.Validators], error) {
 	params := h.node.Rules().Params
@@ -225,6 +244,11 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 	register, err := chain.ReadRegister(h.node.Ledger().Store().Account)
 	if err != nil {
 		return nil, err
+	}
+	for i, v := range out.Validators {
+		if v.Name == "" {
+			out.Validators[i].Name = h.nameInBlocks(v.Address, register.Organisations)
+		}
 	}
 	for _, voter := range slices.Sorted(maps.Keys(register.Ballots)) {
 		if b := register.Ballots[voter]; b != ballot.ValidatorPlaceholder(voter) {

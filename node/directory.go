@@ -33,6 +33,7 @@ type Directory struct {
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
 	blocks  blockwatch.Watch
+	isNew   bool // it had neither a genesis file nor a store before it was opened
 
 	conditions condition.Probes // those of the store, until a node has added its own
 
@@ -116,6 +117,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 		return err
 	}
 	d.conditions[condition.WrongCopy] = d.whyWrongCopy
+	d.isNew = noGenesis && !exists
 	if !exists {
 		d.logCreation()
 	}

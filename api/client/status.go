@@ -267,7 +267,7 @@ type Validator struct {
 	Address    chain.Address `json:"address"`
 	Power      uint64        `json:"power" doc:"voting power"`
 	Own        bool          `json:"own,omitempty" doc:"this node"`
-	Name       string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified. Otherwise its organisation, if both nodes took part in the genesis ceremony"`
+	Name       string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified. Otherwise its organisation, if both nodes took part in the genesis ceremony, or if its latest blocks name one"`
 	Connected  bool          `json:"connected" doc:"this node itself, or a connected peer; votes of the others come through peers"`
 	LastVote   time.Time     `json:"last_vote,omitzero" doc:"absent if this node has seen no vote since it was started"`
 	Missing    string        `json:"missing,omitempty" doc:"why another validator seems not to work: it does not vote while others do, or it has disconnected and not voted since"`

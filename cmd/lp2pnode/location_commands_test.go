@@ -171,6 +171,26 @@ func TestJoinNamesItsDirectoryIfAnotherChainIsChosen(t *testing.T) {
 	}
 }
 
+func TestPlainStartOfAnEndedLedgerSaysSoAndNamesTheSuccessor(t *testing.T) {
+	d, usual := newHome(t)
+	putChain(t, usual, "earlier")
+	putChain(t, usual+"-union", "union")
+	banner := func() string {
+		c := &cli{env: d.env, settings: newSettings(d.env)}
+		c.locate(t.Context(), toStart, nil)
+		var text strings.Builder
+		c.settings.location.printOtherChains(newPrinter(&text))
+		return text.String()
+	}
+	if got := banner(); !strings.HasPrefix(got, "\nThis machine also has chain union.") {
+		t.Errorf("beside a live ledger, got %s", got)
+	}
+	markEnded(t, usual)
+	if got := banner(); !regexp.MustCompile(`^\nThe ledger earlier has ended.*\n.*also has chain union\.`).MatchString(got) {
+		t.Errorf("beside an ended ledger, got %s", got)
+	}
+}
+
 func TestStartWarnsOfANewerCopyOfItsNode(t *testing.T) {
 	d, _ := newHome(t)
 	cfg := nodetest.Config()

@@ -170,7 +170,11 @@ func (l *location) printOtherChains(out *printer) {
 		if len(l.Others) > 1 {
 			instead = "To run another one instead, stop this node and type one of these commands:"
 		}
-		out.printf("\nThis machine also has %s. %s\n\n", strings.Join(names, ", "), instead)
+		out.printf("\n")
+		if l.purpose == toStart && l.Usual.HasEnded && !l.facts.Ephemeral {
+			out.printf("The ledger %s has ended, so this node serves it as an archive and accepts no records.\n", printable(l.Usual.ID))
+		}
+		out.printf("This machine also has %s. %s\n\n", strings.Join(names, ", "), instead)
 		for _, one := range l.Others {
 			out.printf("    lp2pnode --data-dir %s\n", shellQuote(one.Dir))
 		}

@@ -6,9 +6,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -83,6 +85,31 @@ func TestFoundAndJoinAnswerProbesBeforeTheirNodeStarts(t *testing.T) {
 				t.Errorf("a script cannot begin: %v", err)
 			}
 		})
+	}
+}
+
+func TestOnlyANodeThatHadAKeyMissesIt(t *testing.T) {
+	d, _ := newHome(t)
+	dir := filepath.Join(d.dir, "new")
+	warnsOfKey := func() bool {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var warned atomic.Bool
+		log := logHook{"the node key is missing", func() { warned.Store(true) }}
+		args := append([]string{"--data-dir", dir, "--api", "127.0.0.1:0"}, quietNode...)
+		if status := run(ctx, args, d.env, nil, logHook{"peer id", cancel}, log); status != exitSuccess {
+			t.Fatalf("the node has ended with status %d", status)
+		}
+		return warned.Load()
+	}
+	if warnsOfKey() {
+		t.Error("the first start warns of a missing key")
+	}
+	if err := os.Remove(filepath.Join(dir, "node.key")); err != nil {
+		t.Fatal(err)
+	}
+	if !warnsOfKey() {
+		t.Error("the node does not notice that it has lost its key")
 	}
 }
 

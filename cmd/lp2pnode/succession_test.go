@@ -170,6 +170,12 @@ func TestASlipInTheOrderOfArgumentsIsNoVerdict(t *testing.T) {
 		d.want("verify "+receipt+" "+document, exitUsage, "did you mean --file")
 	}
 	d.want("verify @minutes.json --file @outer.json", exitUsage, "outer.json is the receipt")
+	for _, lookalike := range []string{"", "{}\n", `{"leaf":{"colour":"green"}}`} {
+		write(t, d.path("odd.txt"), lookalike)
+		receipt := fmt.Sprintf("odd-%d.json", len(lookalike))
+		d.want("record @odd.txt --receipt @"+receipt, exitSuccess, "")
+		d.want("verify @odd.txt --api off --file @"+receipt, exitUsage, receipt+" is the receipt")
+	}
 	d.want("verify @app.log --series --file @app.jsonl", exitUsage, "app.jsonl is the receipt")
 	d.want("verify - --file @minutes.json", exitUsage, "minutes.json is the receipt")
 	d.want("verify @union.json --file @minutes.txt", exitUsage, "union.json: it is not a receipt")

@@ -47,6 +47,11 @@ func readHead(path string) (head []byte, isRead bool) {
 	return head, err == nil
 }
 
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
 // isReceiptFile reports whether a path is that of a receipt of any kind, or of a folder of receipt files.
 func isReceiptFile(path string) bool {
 	newest, err := archive.Newest(path)
@@ -77,7 +82,7 @@ func (g *givenReceipt) isDocument() bool {
 	if g.stdin != nil {
 		return !receiptfile.Resembles(g.head.Bytes())
 	}
-	if info, err := os.Stat(g.path); err == nil && info.IsDir() {
+	if isDirectory(g.path) {
 		return !isReceiptFile(g.path)
 	}
 	head, isRead := readHead(g.path)
@@ -88,7 +93,7 @@ func (g *givenReceipt) isDocument() bool {
 // verdict, and an error has said why.
 func (g *givenReceipt) findSlip(ctx context.Context, o job.VerifyOptions, found *record.BatchVerdict) error {
 	isDocument := g.isDocument()
-	if o.Content == nil && isReceiptFile(o.Path) && (isDocument || g.isValidIfSwapped(ctx, o)) {
+	if o.Content == nil && isReceiptFile(o.Path) && (isDocument || g.fitsIfSwapped(ctx, o, found)) {
 		return swappedError(o.Path, g.path)
 	}
 	if found == nil || !isDocument {
@@ -101,14 +106,14 @@ func (g *givenReceipt) findSlip(ctx context.Context, o job.VerifyOptions, found 
 	return usagef("cannot check %s: it is not a receipt, so pass the file that lp2pnode record --receipt wrote, and the document with --file", name)
 }
 
-// isValidIfSwapped covers a document that looks like a receipt, or is one.
-func (g *givenReceipt) isValidIfSwapped(ctx context.Context, o job.VerifyOptions) bool {
-	if _, isFile := readHead(g.path); !isFile || g.stdin != nil {
-		return false
+// fitsIfSwapped covers a document that looks like a receipt, or is one. The swapped pair may lack a trust anchor.
+func (g *givenReceipt) fitsIfSwapped(ctx context.Context, o job.VerifyOptions, found *record.BatchVerdict) bool {
+	if _, isFile := readHead(g.path); !isFile || g.stdin != nil { // A pipe cannot be read again.
+		return found != nil && found.Code == record.CodeDamaged && !isDirectory(g.path)
 	}
 	receipt := o.Path
 	o.Path = g.path
 	o.Current = false // The swap is a slip even if the record has been replaced since.
 	swapped, err := job.Verify(ctx, receipt, o)
-	return err == nil && swapped.Result == record.Valid
+	return err == nil && swapped.Result != record.NotValid
 }
