@@ -82,7 +82,7 @@ func (o *Outbox) noteDepartures(keep func(Entry) bool) error {
 
 // appendRows writes after the last whole row, and so overwrites the part of one that a crash has left. A crash
 // after the rename leaves only the older file, which is full, so Departed still has as many records as it promises.
-// The name of a new file reaches the disk when setMark syncs the directory.
+// The name of a new file is synced here, or else a power cut could keep the next mark and lose these rows.
 func (o *Outbox) appendRows(rows []byte) error {
 	path := filepath.Join(o.dir, departedName)
 	var size int64
@@ -100,5 +100,9 @@ func (o *Outbox) appendRows(rows []byte) error {
 		return err
 	}
 	_, err = f.WriteAt(rows, size)
-	return errors.Join(err, f.Sync(), f.Close())
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err == nil && size == 0 {
+		return o.syncDir()
+	}
+	return err
 }
