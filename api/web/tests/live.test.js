@@ -23,9 +23,9 @@ test("a healthy node has no problems, and others say what is wrong and what to d
   const clock = "this clock is 40 s behind";
   const failed = [disk, { name: "identity", code: "duplicate_key", detail: duplicate }];
   assert.deepEqual(problems({ ...st, problems: failed, duplicate, time_warning: clock }, null), [
-    { code: "disk_low", failed: true, text: "Disk: 12 MiB free.", fix: "Free disk space." },
-    { code: "duplicate_key", failed: true, text: `Identity: ${duplicate}.`, fix: "" },
-    { code: undefined, failed: false, text: "This clock is 40 s behind.", fix: "" },
+    { code: "disk_low", text: "Disk: 12 MiB free.", fix: "Free disk space." },
+    { code: "duplicate_key", text: `Identity: ${duplicate}.`, fix: "" },
+    { code: undefined, text: "This clock is 40 s behind.", fix: "" },
   ], "nothing is said twice");
   for (const warnings of [[], [{ name: "identity", code: "key_copied", detail: duplicate }]]) {
     assert.deepEqual(problems({ ...st, warnings, duplicate }, null).map((p) => p.code), ["key_copied"]);

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
@@ -49,10 +50,10 @@ func FuzzSavedLimit(f *testing.F) {
 	f.Add([]byte("6000\r\n"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		disk := vfs.NewMem()
-		if err := datadir.Replace(disk, FileName, raw); err != nil {
+		if err := datadir.Replace(disk, hashlimitfile.Name, raw); err != nil {
 			t.Fatal(err)
 		}
-		if limit, err := readLimit(disk, FileName); err == nil && (limit < 0 || limit > canonical.MaxInteger) {
+		if limit, err := hashlimitfile.Read(disk, hashlimitfile.Name); err == nil && (limit < 0 || limit > canonical.MaxInteger) {
 			t.Errorf("%q is read as %g", raw, limit)
 		}
 	})
