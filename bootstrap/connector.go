@@ -24,6 +24,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -44,6 +46,8 @@ type Network interface {
 
 // Config says where peers may be found.
 type Config struct {
+	wired
+
 	Entries     []Entry // given by the user
 	MDNS        bool    // find peers on the LAN, and be found there
 	ServiceName string  // of mDNS, protocol §8: `_lp2p-xxxxxxxx._udp`
@@ -58,10 +62,6 @@ type Config struct {
 	// ExplainRefusal says why Network.Banned is true of the peer at an address, and what the user can do.
 	// It must not block, and may be nil.
 	ExplainRefusal func(id peer.ID, address string) (problem, fix string)
-	// ResolveRefusal is called if a peer has answered a dial, and the host's own gater has refused it. It may
-	// block. It returns why the peer is refused and what the user can do, or two empty strings if another dial
-	// may succeed. It may be nil.
-	ResolveRefusal func(ctx context.Context, refused peer.AddrInfo) (problem, fix string)
 	// MayBeAlone silences the warning that no remembered peer is reached.
 	MayBeAlone bool
 	// ProbeHost returns a host that has a new key and does not listen. The Connector uses
@@ -111,6 +111,7 @@ type Connector struct {
 
 // New reads the peer book. It does not dial.
 func New(h host.Host, cfg Config) (*Connector, error) {
+	wiring.Of(&cfg) // It is made now, before the dials read it concurrently.
 	switch {
 	case h == nil, cfg.Network == nil:
 		return nil, errors.New("bootstrap: a host and a network are needed")

@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -45,6 +46,16 @@ func (c *Connector) skipRefused(p *knownPeer, now time.Time) {
 	c.reportRefusal(p, p.problem, p.fix, now)
 }
 
+// wires are the callbacks that only the node sets in a Config.
+type wires struct {
+	// ResolveRefusal is called if a peer has answered a dial, and the host's own gater has refused it. It may
+	// block. It returns why the peer is refused and what the user can do, or two empty strings if another dial
+	// may succeed. It may be nil.
+	ResolveRefusal func(ctx context.Context, refused peer.AddrInfo) (problem, fix string)
+}
+
+type wired = wiring.Wires[wires]
+
 // ownRefusal is the error of a dial that has failed because this node does not admit the peer.
 type ownRefusal struct{ problem, fix string }
 
@@ -54,10 +65,11 @@ func (r *ownRefusal) Error() string { return r.problem }
 // reason, or the result of another dial once the obstacle is gone.
 func (c *Connector) resolveRefusal(ctx context.Context, id peer.ID, err error) error {
 	refused := peer.AddrInfo{ID: id, Addrs: gatedAddrs(err)}
-	if len(refused.Addrs) == 0 || c.cfg.ResolveRefusal == nil {
+	resolve := wiring.Of(&c.cfg).ResolveRefusal
+	if len(refused.Addrs) == 0 || resolve == nil {
 		return err
 	}
-	if problem, fix := c.cfg.ResolveRefusal(ctx, refused); problem != "" {
+	if problem, fix := resolve(ctx, refused); problem != "" {
 		return &ownRefusal{problem, fix}
 	}
 	return dial(ctx, c.host, refused)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/peerlist"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -15,7 +16,7 @@ import (
 // A member that was away has an old list, which may have none of today's nodes. It then refuses the
 // very peers that could give it the new list. So it asks those that its operator has named.
 
-// resolveRefusal implements bootstrap.Config.ResolveRefusal.
+// resolveRefusal implements the wire ResolveRefusal of bootstrap.Config.
 func (a *Admission) resolveRefusal(ctx context.Context, refused peer.AddrInfo) (problem, fix string) {
 	known := a.members.Document()
 	switch {
@@ -36,7 +37,7 @@ func (a *Admission) resolveRefusal(ctx context.Context, refused peer.AddrInfo) (
 	if theirs == nil {
 		return peerlist.Explain(a.node.key.address, known, nil)
 	}
-	if err := a.members.Offer(theirs); err != nil {
+	if err := wiring.Of(a.members).Offer(theirs); err != nil {
 		return fmt.Sprintf("%s, and its list cannot be taken: %v", problems.NotListed, err), "check the disk of the data directory"
 	}
 	own := a.members.Document()

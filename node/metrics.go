@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
@@ -301,7 +302,7 @@ func (s scrape) store(n *Node) {
 	s.gauge("lp2pnode_writes_paused", "1 while nothing is written because the disk is full.", oneIf(disk.Paused != ""))
 	s.gauge("lp2pnode_store_damaged", "1 from when the node finds damage in its store until it has repaired it.", oneIf(n.store.Damage() != nil || n.Refetching() != ""))
 	s.series(counter, "lp2pnode_store_damage_repaired_total", "Times that the node has repaired damage of its store.")(float64(n.repairs.done.Load()) + oneIf(n.store.Mended()))
-	s.gauge("lp2pnode_store_scrub_timestamp_seconds", "When the node last checked all checksums of its store, or 0 until it has done so since its start.", float64(max(n.store.Scrubbed().Unix(), 0)))
+	s.gauge("lp2pnode_store_scrub_timestamp_seconds", "When the node last checked all checksums of its store, or 0 until it has done so since its start.", float64(max(wiring.Of(n.store).Scrubbed().Unix(), 0)))
 	s.gauge("lp2pnode_store_snapshot_timestamp_seconds", "When the last snapshot for a backup program was made, or 0 if there was none.", float64(max(n.lastSnapshot().Unix(), 0)))
 	if m, ok := n.store.Metrics(); ok {
 		s.gauge("lp2pnode_store_size_bytes", "Size of the store on disk.", float64(m.DiskSpaceUsage()))

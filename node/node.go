@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -183,7 +184,7 @@ func (n *Node) assembleNetwork() (err error) {
 		return fmt.Errorf("set up the network: %w", err)
 	}
 	if n.finalizer != nil {
-		n.finalizer.SetNetwork(n.net)
+		n.finalizer.SetNetwork(finalizerNetwork{n.net})
 	}
 	n.rollCall = newRollCall(n)
 	n.clockPaths = newClockPaths(n)
@@ -194,7 +195,7 @@ func (n *Node) assembleNetwork() (err error) {
 	n.adoption = newAdoption(n)
 	discovery := n.bootstrapConfig()
 	discovery.ExplainRefusal = otherChains.explain
-	discovery.ResolveRefusal = n.admission.resolveRefusal
+	wiring.Of(&discovery).ResolveRefusal = n.admission.resolveRefusal
 	n.connector, err = bootstrap.New(n.host, discovery)
 	return err
 }

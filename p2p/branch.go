@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -49,7 +50,7 @@ func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) 
 		return err
 	}
 	var hashes []chain.Hash
-	if n.FetchHashes(ctx, id, locator, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) }) != nil {
+	if n.fetchHashes(ctx, id, locator, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) }) != nil {
 		return n.fetchBackwards(ctx, id, to.Hash, maxSideBranch)
 	}
 	return n.fetchForwards(ctx, id, hashes)
@@ -172,9 +173,17 @@ func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.
 	return n.walkHeaders(ctx, id, locator, to, n.rules.DecodeHeader, visit)
 }
 
-// FetchHashes is like FetchHeaders, but passes on only each block's height and hash, and the hash of its parent. That is
+// wires are the functions that only the other parts of a node call.
+type wires struct {
+	FetchHashes func(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor,
+		visit func(block chain.Cursor, parent chain.Hash)) error
+}
+
+type wired = wiring.Wires[wires]
+
+// fetchHashes is like FetchHeaders, but passes on only each block's height and hash, and the hash of its parent. That is
 // much faster on a chain with validators, because hashes do not cover signatures, so it need not check those.
-func (n *Network) FetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(block chain.Cursor, parent chain.Hash)) error {
+func (n *Network) fetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(block chain.Cursor, parent chain.Hash)) error {
 	return n.walkHeaders(ctx, id, locator, to, n.unsigned.DecodeHeader, func(h *chain.Header) { visit(h.Cursor(), h.PrevHash) })
 }
 

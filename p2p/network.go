@@ -27,6 +27,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -99,6 +100,7 @@ type Config struct {
 
 // Network is a node's part of the network. It is safe for concurrent use.
 type Network struct {
+	wired
 	host       host.Host
 	ledger     Ledger
 	pool       Pool
@@ -159,6 +161,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{}, branchTurns: newBranchTurns(),
 		unsigned: sigbatch.Unsigned(cfg.Rules),
 	}
+	wiring.Of(n).FetchHashes = n.fetchHashes
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
 	n.outdated.n = n
 	n.poolIDs = &cachedIDs{Pool: pool, ledger: l}

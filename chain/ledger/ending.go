@@ -6,15 +6,20 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // This file has the policy for the end of a ledger (protocol §12.14). An ended ledger holds nothing above its last
 // block, neither blocks nor waiting transactions. Otherwise a withdrawal in such a block would give different statuses
 // on different nodes, and a waiting record would stay pending for ever.
 
-// endingHook lets hooks.WouldEnd call Finality.wouldEnd.
-type endingHook = hooks.Finality
+// wires are the functions that only the other parts of a node call.
+type wires struct {
+	// WouldEnd reports whether a decision for a stored block would be the last one of the ledger.
+	WouldEnd func(chain.Cursor) bool
+}
+
+type wired = wiring.Wires[wires]
 
 // wouldEnd reports whether a decision for a stored block would be the last one. Without mu.
 func (f *Finality) wouldEnd(c chain.Cursor) bool {
@@ -79,7 +84,7 @@ func (l *Ledger) trimToEnd() error {
 
 // dropAll empties the pool and its copy on disk. With mu held.
 func (p *Transactions) dropAll() error {
-	return p.deleteRows(p.unsaved.forget(hooks.DropAll(p.pool)...)...)
+	return p.deleteRows(p.unsaved.forget(wiring.Of(p.pool).DropAll()...)...)
 }
 
 // errImportEnded stops an import at the end of the ledger. The export of an earlier release has more blocks.

@@ -22,7 +22,7 @@ var ErrConflict = errors.New("decisions of the validators conflict")
 // Finality applies the decisions of the validators to a ledger. It is safe for concurrent use.
 // Below, mu is the lock of the ledger.
 type Finality struct {
-	endingHook
+	wired
 
 	ledger    *Ledger
 	turns     *lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them

@@ -24,7 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger/internal/pairs"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Config configures a ledger.
@@ -98,7 +98,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}
 	l.finality = &Finality{ledger: l, turns: newCache[chain.Hash, turns](keptStates)}
-	l.finality.endingHook = hooks.NewFinality(l.finality.wouldEnd)
+	wiring.Of(l.Finality()).WouldEnd = l.finality.wouldEnd
 	if cfg.Pool.MaxPerSender == 0 {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}

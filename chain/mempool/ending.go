@@ -5,11 +5,16 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
-// endingHook lets hooks.DropAll call Pool.dropAll.
-type endingHook = hooks.Pool
+// wires are the functions that only the other parts of a node call.
+type wires struct {
+	// DropAll empties the Pool, and returns the ids of the transactions that it had.
+	DropAll func() []chain.Hash
+}
+
+type wired = wiring.Wires[wires]
 
 // dropAll removes all transactions, also from the backlog, because no block will follow. It returns their ids.
 func (p *Pool) dropAll() []chain.Hash {

@@ -29,7 +29,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Config limits what a pool keeps. A field that is zero has its default.
@@ -66,7 +66,7 @@ func (c *Config) maxZeroFee() uint64 {
 
 // Pool holds the transactions that wait for a block. It is safe for concurrent use.
 type Pool struct {
-	endingHook
+	wired
 
 	mu      sync.RWMutex // guards all fields
 	cfg     Config
@@ -127,7 +127,7 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
-	p.endingHook = hooks.NewPool(p.dropAll)
+	wiring.Of(p).DropAll = p.dropAll
 	return p
 }
 

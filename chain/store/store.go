@@ -96,6 +96,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // The errors of a store. Any other error means a disk that cannot be read.
@@ -143,6 +144,7 @@ type Options struct {
 // Store keeps the blocks, accounts and indexes of one chain. Its methods are safe for
 // concurrent use.
 type Store struct {
+	wired
 	rules   *chain.Rules
 	db      *database
 	onStage func(stage string, d time.Duration)
@@ -200,6 +202,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	}
 	db.removeRepairs()
 	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
+	wiring.Of(s).Scrubbed = func() time.Time { return s.db.Scrubbed() }
 	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}
 	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v), s.loadUnverified(lock)); err != nil {

@@ -18,7 +18,7 @@ var updateNames = flag.Bool("update", false, "write testdata/api.txt")
 // forUsers are the public packages that can get new names, because users' programs call them. The others connect
 // the node's parts or are tools. They keep the names that were released, and get no more.
 var forUsers = []string{
-	"api", "api/client", "api/client/archive", "api/client/job", "api/lab",
+	"api", "api/client", "api/client/archive", "api/client/job", "api/lab", "api/web",
 	"chain", "chain/canonical", "chain/input", "chain/merkle", "chain/record",
 	"node", "node/app", "node/keys", "node/nodetest",
 }

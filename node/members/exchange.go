@@ -19,6 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -118,9 +119,16 @@ func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Doc
 	return Parse(m.list, genesis)
 }
 
-// Offer takes the list of a peer that this node does not admit, if it has a higher version and the present
+// wires are the functions that only the other parts of a node call.
+type wires struct {
+	Offer func(next *Document) error
+}
+
+type wired = wiring.Wires[wires]
+
+// offer takes the list of a peer that this node does not admit, if it has a higher version and the present
 // owner has signed it. The document must come from Ask or Parse, which check its signature.
-func (l *List) Offer(next *Document) error {
+func (l *List) offer(next *Document) error {
 	l.lock()
 	defer l.unlock()
 	if l.doc == nil || next.Version <= l.doc.Version { // adoptNewer takes some of these, but only members may send them

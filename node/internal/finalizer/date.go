@@ -6,7 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/ending/hooks"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -36,7 +36,7 @@ func (f *Finalizer) timely(c chain.Candidate) bool {
 	if err != nil || f.isFuture(&b.Header, f.cfg.Now()) {
 		return false // it has not arrived, or should not have
 	}
-	if b.Header.TxCount > 0 && hooks.WouldEnd(f.ledger.Finality(), b.Header.Cursor()) {
+	if b.Header.TxCount > 0 && wiring.Of(f.ledger.Finality()).WouldEnd(b.Header.Cursor()) {
 		return false // No certificate could follow, so its records would never get receipts (protocol §12.14).
 	}
 	by, tooLate := f.lateness(&b)
