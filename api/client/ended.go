@@ -30,30 +30,53 @@ func (e *endedError) Unwrap() []error {
 
 func (e *endedError) errorCode() Code { return CodeLedgerEnded }
 
-// provedEnd returns nil unless a status says that the ledger has ended, and the validators' handovers prove that.
-// Callers give up records for good, so one node's word is not enough. A node that cannot prove its claim is left for
-// another one of the list, and without one, the error has CodeBadProof.
-func (c *Client) provedEnd(ctx context.Context, status *Status) (*endedError, error) {
+// ProvedEnd returns the last block if a status says that the ledger has ended, and the validators' handovers prove that.
+// Otherwise it returns nil. Call it before you give up a record or stop reading, because [Status.Ended] is only one
+// node's word. A node that cannot prove its claim is left for another one of the list, and without one, the error has
+// [CodeBadProof]. The proof may rest on any recovery, unless [Client.TrustRecoveries] has named them.
+func (c *Client) ProvedEnd(ctx context.Context, status *Status) (*LastBlock, error) {
 	if status.Ended == nil {
 		return nil, nil
 	}
-	var p *prover
-	err := c.read(ctx, func(ctx context.Context, node *Client) (chain.Cursor, error) {
-		p = &prover{turn: make(chan struct{}, 1)}
-		_, err := p.prove(ctx, node)
+	isProved := false
+	err := c.read(ctx, func(ctx context.Context, node *Client) (_ chain.Cursor, err error) {
+		isProved, err = node.provesEnd(ctx, status.Genesis, *status.Ended)
 		return chain.Cursor{}, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	isSameEnd := p.proof.Genesis == status.Genesis && p.proof.Block.Hash == status.Ended.Hash
-	if isSameEnd && ending.HasEnded(p.start.Validators) {
-		return &endedError{status.ChainID, *status.Ended}, nil
+	if isProved {
+		return status.Ended, nil
 	}
 	if hasChanged, err := c.rejectNode(ctx, "the end of the ledger", errors.New("the validators have not signed it")); !hasChanged {
 		return nil, err
 	}
 	return nil, nil
+}
+
+// provesEnd reports whether the decisions of one node end a ledger with a block of this height, hash and timestamp.
+func (c *Client) provesEnd(ctx context.Context, genesis chain.Hash, claimed LastBlock) (bool, error) {
+	p := &prover{turn: make(chan struct{}, 1)}
+	proof, err := p.prove(ctx, c)
+	if err != nil || proof.Genesis != genesis || !ending.HasEnded(p.start.Validators) {
+		return false, err
+	}
+	headers, err := c.Headers(unconfirmed(ctx), proof.Block.Height, 1)
+	if err != nil || len(headers) == 0 {
+		return false, err
+	}
+	h := headers[0]
+	return h.Cursor() == proof.Block && claimed == LastBlock{h.Height, h.Hash, h.Timestamp}, nil
+}
+
+// provedEnd is ProvedEnd for callers that report the end as an error.
+func (c *Client) provedEnd(ctx context.Context, status *Status) (*endedError, error) {
+	last, err := c.ProvedEnd(ctx, status)
+	if last == nil {
+		return nil, err
+	}
+	return &endedError{status.ChainID, *last}, nil
 }
 
 // checkNotEnded returns an error with CodeLedgerEnded if the ledger has ended.

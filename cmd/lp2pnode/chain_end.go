@@ -63,7 +63,7 @@ func (s *sender) voteToEnd(ctx context.Context, name string) error {
 		return fmt.Errorf("the node keeps the ledger %s, not %.60q, so nothing was sent: choose the node with --data-dir", status.ChainID, name)
 	}
 	if status.Ended != nil {
-		return s.showEnd(status)
+		return s.showEnd(ctx, status)
 	}
 	if err := ballot.CheckEnd(status); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 	tally := job.Count(b, v, nil)
 	switch {
 	case status.Ended != nil:
-		return s.showEnd(status)
+		return s.showEnd(ctx, status)
 	case tally.Decided:
 		return errors.New("the vote has passed, but this node has adopted a later recovery: let it catch up, and repeat the command")
 	case !ballot.HasCast(v, s.key.Address(), b):
@@ -146,7 +146,10 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 	return s.keys.showf(endVote{Power: tally.Power, Needed: tally.Needed}, text, status.ChainID, tally)
 }
 
-func (s *sender) showEnd(status *client.Status) error {
+func (s *sender) showEnd(ctx context.Context, status *client.Status) error {
+	if _, err := s.node.ProvedEnd(ctx, status); err != nil { // The user is about to publish the hash.
+		return err
+	}
 	last := status.Ended
 	const text = "The ledger %s has ended. Its last block is block %d of %s, whose hash is\n\n    %s\n\n" +
 		"Record that hash in the next ledger or publish it, so that nobody can pass off another history as this one.\n"

@@ -24,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	history "github.com/lp2pnode/lp2pnode/cmd/internal/export"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -259,11 +260,8 @@ func (d *clerkDesk) sendThroughFailingProxy(node *httptest.Server, text string) 
 	return result
 }
 
-func TestAClientGivesUpNoRecordOnANodesWordThatTheLedgerHasEnded(t *testing.T) {
-	tier.Need(t, tier.Slow)
-	d := newClerkDesk(t)
-	honest := d.startLedger("union")
-	d.want("record --text first --wait", exitSuccess, "recorded")
+// misreportEnd returns the address of a proxy whose status has the last block that claim returns.
+func (d *clerkDesk) misreportEnd(honest *httptest.Server, claim func(*client.Status) *client.LastBlock) string {
 	mistaken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/status" {
 			honest.Config.Handler.ServeHTTP(w, r)
@@ -273,14 +271,56 @@ func TestAClientGivesUpNoRecordOnANodesWordThatTheLedgerHasEnded(t *testing.T) {
 		honest.Config.Handler.ServeHTTP(answer, r)
 		var status client.Status
 		if json.NewDecoder(bytes.NewReader(answer.Body.Bytes())).Decode(&status) == nil && status.Final != nil {
-			status.Ended = &client.LastBlock{Height: status.Final.Height, Hash: status.Final.Hash, Timestamp: status.TipTimestamp}
+			status.Ended = claim(&status)
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(status) // It fails only if the client has left.
 	}))
-	t.Cleanup(mistaken.Close)
-	d.want("record --text second --wait --api "+mistaken.URL, exitFailure, "the end of the ledger from the node at .* is not valid")
-	d.want("record --text second --wait --api "+mistaken.URL+","+honest.URL, exitSuccess, "state +recorded")
+	d.t.Cleanup(mistaken.Close)
+	return mistaken.URL
+}
+
+func TestNoCommandTakesANodesWordThatTheLedgerHasEnded(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	d := newClerkDesk(t)
+	honest := d.startLedger("union")
+	d.appendTo("app.log", "one\n")
+	stop := d.inBackground("record", d.path("app.log"), "--lines", "--follow", "--receipt", d.path("app.jsonl"))
+	d.awaitValid("app.jsonl", "app.log", "union.json")
+	stop(true)
+	mistaken := d.misreportEnd(honest, func(s *client.Status) *client.LastBlock {
+		return &client.LastBlock{Height: s.Final.Height, Hash: s.Final.Hash, Timestamp: s.TipTimestamp}
+	})
+	const unproved = "the end of the ledger from the node at .* is not valid"
+	export := fmt.Sprintf(" --gapless --from %s", d.key.Address())
+	d.want("records --receipts @export"+export, exitSuccess, "")
+	audits := []string{"verify @export --until 2100" + export, "verify @app.jsonl --series --until 2100"}
+	for _, audit := range audits {
+		d.want(audit+" --genesis @union.json --json --api "+mistaken, exitUsage, unproved)
+	}
+	d.want("chain end union --api "+mistaken, exitFailure, unproved)
+	d.want("record --text second --wait --api "+mistaken, exitFailure, unproved)
+	d.want("record --text second --wait --api "+mistaken+","+honest.URL, exitSuccess, "state +recorded")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var warning string
+	stream := history.Stream{Node: client.New(mistaken), Waiting: func(why string) {
+		if regexp.MustCompile(unproved).MatchString(why) {
+			warning = why
+			cancel()
+		}
+	}}
+	if err := stream.Run(ctx, func(history.Record) error { return nil }); !errors.Is(err, context.Canceled) || warning == "" {
+		t.Errorf("want a stream that warns and goes on, got %v", err)
+	}
+
+	d.want("chain end union", exitSuccess, "")
+	postdated := d.misreportEnd(honest, func(s *client.Status) *client.LastBlock {
+		s.Ended.Timestamp *= 10 // An audit of a period before that would have no warning.
+		return s.Ended
+	})
+	d.want("chain end union --api "+postdated, exitFailure, unproved)
 }
 
 func TestAFollowerMovesToTheSuccessorWithoutLosingALine(t *testing.T) {

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -8,14 +9,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// ledgerEnd is the time of the last block of a ledger that has ended. It is zero unless a node has said so.
+// ledgerEnd is the time of the last block of a ledger that has ended. It is zero unless a node has proved that.
 type ledgerEnd time.Time
 
-func endOf(status *client.Status) ledgerEnd {
-	if status.Ended == nil {
-		return ledgerEnd{}
+// endOf fails if the node claims an end that it cannot prove.
+func endOf(ctx context.Context, node *client.Client, status *client.Status) (ledgerEnd, error) {
+	last, err := node.ProvedEnd(ctx, status)
+	if last == nil {
+		return ledgerEnd{}, err
 	}
-	return ledgerEnd(time.UnixMilli(int64(status.Ended.Timestamp)).UTC())
+	return ledgerEnd(time.UnixMilli(int64(last.Timestamp)).UTC()), nil
 }
 
 func (e ledgerEnd) isKnown() bool { return !time.Time(e).IsZero() }

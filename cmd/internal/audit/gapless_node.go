@@ -17,7 +17,7 @@ func (e *export) compareWithNode(ctx context.Context) {
 	}
 	status, err := e.Client.Status(ctx)
 	if err == nil {
-		e.end = endOf(status)
+		e.end, err = endOf(ctx, e.Client, status)
 	}
 	var confirmed chain.Hash
 	for i := 0; err == nil && status.Final != nil && i < len(e.sent); i++ {
@@ -89,7 +89,7 @@ func namesLog(data string) bool {
 // askForLater compares the end of the export with what the key has sent. Without an end of the period,
 // later transactions are missing only if the key is revoked, because any other key may just go on.
 func (e *export) askForLater(ctx context.Context, last sent) error {
-	key, err := askAboutKey(ctx, e.Client, e.From)
+	key, err := askAboutKey(ctx, e.Client, e.From, e.end)
 	if err != nil || e.period.precedes(last.time) {
 		return err
 	}

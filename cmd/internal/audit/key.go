@@ -17,8 +17,9 @@ type keyState struct {
 	revoked bool   // by a final block or by the end of the ledger, so that the key can record nothing more
 }
 
-// askAboutKey fails if the node may lack the key's latest transactions.
-func askAboutKey(ctx context.Context, node *client.Client, key chain.Address) (none keyState, _ error) {
+// askAboutKey fails if the node may lack the key's latest transactions. end is from the start of the audit, because a
+// ledger that has ended since may have records that the audit has not seen.
+func askAboutKey(ctx context.Context, node *client.Client, key chain.Address, end ledgerEnd) (none keyState, _ error) {
 	page, err := node.FindRecords(ctx, client.RecordQuery{Limit: 1})
 	if err != nil {
 		return none, err
@@ -35,7 +36,7 @@ func askAboutKey(ctx context.Context, node *client.Client, key chain.Address) (n
 		return none, err
 	}
 	state := keyState{sent: account.Nonce}
-	if status.Ended != nil {
+	if end.isKnown() {
 		state.revoked = true
 		return state, nil
 	}

@@ -87,7 +87,7 @@ func (s *series) askAboutEnd(ctx context.Context) {
 		return
 	}
 	if status, err := s.Client.Status(ctx); err == nil && (s.Genesis == nil || s.Genesis.Genesis().Hash == status.Genesis) {
-		s.end = endOf(status)
+		s.end, s.silent = endOf(ctx, s.Client, status)
 	}
 }
 
@@ -221,7 +221,7 @@ func (s *series) endsWithItsKey(ctx context.Context, l *log) bool {
 	if !s.hasNode() || l.start == nil || l.ended.before(s.lastRecorded) {
 		return false
 	}
-	key, err := askAboutKey(ctx, s.Client, s.key)
+	key, err := askAboutKey(ctx, s.Client, s.key, s.end)
 	s.silent = err
 	return key.revoked
 }

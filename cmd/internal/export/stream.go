@@ -50,7 +50,7 @@ type Stream struct {
 	checked  time.Time // when an idle round last asked whether the node is behind
 	waiting  bool      // Waiting was called, and the node has not been up to date since
 
-	last *client.LastBlock // if the node has said in the last round that the ledger has ended
+	status *client.Status // of the last round
 }
 
 // Run passes each record to take, exactly once, until ctx ends or take fails. It waits for a node that
@@ -76,12 +76,16 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 			takeErr = take(r)
 			return takeErr
 		})
+		isComplete := false
+		if err == nil {
+			isComplete, err = s.hasSearchedLastBlock(ctx)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case takeErr != nil, err != nil && !client.MayPass(err):
 			return err
-		case err == nil && s.isComplete():
+		case isComplete:
 			return nil
 		case err != nil && !failing:
 			s.waiting = false
@@ -100,9 +104,10 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 	}
 }
 
-// isComplete reports whether the stream has searched the last block of an ended ledger.
-func (s *Stream) isComplete() bool {
-	return s.last != nil && s.searched.Block == s.last.Hash && s.searched.Index == math.MaxUint32
+// hasSearchedLastBlock reports whether the ledger has ended, and the stream has all its records.
+func (s *Stream) hasSearchedLastBlock(ctx context.Context) (bool, error) {
+	last, err := s.Node.ProvedEnd(ctx, s.status)
+	return last != nil && s.searched.Block == last.Hash && s.searched.Index == math.MaxUint32, err
 }
 
 // listen signals when more blocks may be settled. It ends if the node refuses the events.
@@ -172,7 +177,7 @@ func (s *Stream) settledBlock(ctx context.Context) (chain.Cursor, error) {
 	if err != nil {
 		return chain.Cursor{}, err
 	}
-	s.last = status.Ended
+	s.status = status
 	if status.Final != nil {
 		return *status.Final, nil
 	}
