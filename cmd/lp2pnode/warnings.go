@@ -25,6 +25,8 @@ type nodeWarnings struct {
 	accepted string           // the warning about which the command has asked already; guarded by mu
 	prompt   bool             // the command runs for long, so no warning is delayed; guarded by mu
 	delayed  string           // the warning that the node is cut off, until it is printed; guarded by mu
+
+	hasExplainedWait bool // guarded by mu
 }
 
 // watch prints the warnings of a client from now on. w may be nil.
