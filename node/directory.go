@@ -33,7 +33,7 @@ type Directory struct {
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
 	blocks  blockwatch.Watch
-	isNew   bool // it had neither a genesis file nor a store before it was opened
+	isNew   bool // it is on disk, and has just got a chain that does not replace a damaged one
 
 	conditions condition.Probes // those of the store, until a node has added its own
 
@@ -117,8 +117,8 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 		return err
 	}
 	d.conditions[condition.WrongCopy] = d.whyWrongCopy
-	d.isNew = noGenesis && !exists
-	if !exists {
+	d.isNew = !exists && d.cfg.DataDir != "" && !datadir.HasAside(d.cfg.FS, d.cfg.dir)
+	if d.isNew {
 		d.logCreation()
 	}
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
@@ -132,11 +132,8 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	return err
 }
 
-// logCreation logs a new chain on disk, unless it replaces a damaged one.
+// logCreation logs a new chain on disk.
 func (d *Directory) logCreation() {
-	if d.cfg.DataDir == "" || datadir.HasAside(d.cfg.FS, d.cfg.dir) {
-		return
-	}
 	path, _ := filepath.Abs(d.cfg.dir) // "" without a working directory
 	d.cfg.Logger.Info("data directory created", "path", cmp.Or(path, d.cfg.dir), "chain", d.cfg.Params.ChainID, "genesis", d.cfg.rules.Genesis().Hash)
 }

@@ -137,9 +137,10 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 				return usagef("--administrator: %w", err)
 			}
 		}
-		defer p.openEarlyAPI(ctx)()
-		if cmd.Name() == "join" && isPeerAddress(args[0]) { // Only the answer tells which directory the node gets.
-			p.options.reportActivity(askingPeers)
+		// Without --confirm, a ceremony may end without a node, so several on one machine can have the same address.
+		isCeremony := cmd.Name() == "found" || founding.IsToken(args[0])
+		if !isCeremony || f.Changed("confirm") {
+			defer p.openEarlyAPI(ctx)()
 		}
 		return run(ctx, args)
 	}))
@@ -189,7 +190,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 	if err := cmp.Or(stopFirst(p.options.checkUnlocked()), p.options.tryPorts()); err != nil { // the others would wait for this node
 		return err
 	}
-	p.options.beginInDirectory(p.options.earlyAPI, "founding the ledger, which needs all organisations to join, and the operator to confirm the genesis hash")
+	p.options.beginInDirectory(p.options.earlyAPI, "founding the ledger, which needs all organisations to join")
 	if p.rules == chain.SlotRules { // an earlier run may have signed
 		if err := adoption.ForgetFounding(vfs.Default, p.options.node.DataDir); err != nil {
 			return directoryError(err)

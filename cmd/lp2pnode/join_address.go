@@ -158,6 +158,10 @@ func (p *participant) joinAddress(ctx context.Context, cmd *cobra.Command, addre
 	if err := checkBootstrap(address); err != nil {
 		return usagef("this is not an invitation, nor an address: %w", err)
 	}
+	// If the default directory is taken, only the answer tells where api.token belongs, so probes wait for it.
+	if o := p.options; o.given("data-dir") || !hasChain(o.node.DataDir) {
+		defer o.beginAskingPeers(o.earlyAPI)()
+	}
 	found, err := p.options.fetchChain(ctx, []string{address}, joinPatience)
 	switch {
 	case ctx.Err() != nil:

@@ -124,7 +124,9 @@ func (f *machineFacts) addNodes(ctx context.Context, o *options) {
 		ctx, cancel = context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
 	}
+	stop := o.warnings.explainWait(ctx, api)
 	f.askAddress(ctx, api)
+	stop()
 	if !f.NeedsOtherNodes() {
 		return
 	}

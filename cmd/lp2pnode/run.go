@@ -62,6 +62,9 @@ func runNode(ctx context.Context, c *cli) error {
 	if address != nil {
 		defer address.Close()
 	}
+	if o.adoptsChain() {
+		defer o.beginAskingPeers(address)()
+	}
 	o, err = c.settleChain(ctx, o, log.Logger)
 	if ctx.Err() != nil { // as for a node that has started
 		return nil

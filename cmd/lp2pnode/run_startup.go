@@ -38,11 +38,7 @@ func (o *options) openAPIAddress(ctx context.Context, log *slog.Logger) (*apiAdd
 		}
 		return a, nil
 	}
-	a, err := o.listenForProbes(ctx, log)
-	if a != nil && o.adoptsChain() {
-		a.Report(askingPeers)
-	}
-	return a, err
+	return o.listenForProbes(ctx, log)
 }
 
 // listenForProbes returns an address whose probes wait until its first activity is reported.

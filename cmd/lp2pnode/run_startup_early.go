@@ -2,18 +2,22 @@ package main
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const (
+	tokenName = "api.token"
+	// tokenPatience is how long probes wait for the node to write the token of a restored directory.
+	tokenPatience = 3 * time.Second
 )
 
 // openEarlyAPI opens the API's address for found and join, which have work to do before their node starts. That
@@ -38,29 +42,50 @@ func (o *options) reportActivity(activity string) {
 }
 
 // beginInDirectory reports the first activity for which the data directory is known. address may be nil. Scripts read
-// api.token as soon as a probe is answered, so a new directory gets that file first.
+// api.token as soon as a probe is answered, so that file comes first.
 func (o *options) beginInDirectory(address *apiAddress, activity string) {
-	if address == nil {
-		return
+	switch {
+	case address == nil:
+	case o.ephemeral || provideToken(o.node.DataDir):
+		address.Report(activity)
+	default:
+		time.AfterFunc(tokenPatience, func() { address.Report(activity) })
 	}
-	if !o.ephemeral {
-		_ = writeFirstToken(o.node.DataDir) // The node tries again, and explains a failure.
-	}
-	address.Report(activity)
 }
 
-// writeFirstToken writes api.token to a directory that has neither a store nor a member list. In any other
-// directory, the lack of that file tells the node that it was restored from a backup.
-func writeFirstToken(dir string) error {
-	for _, name := range []string{"api.token", "chain", "members.json"} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return err
+// beginAskingPeers is beginInDirectory for a command that must leave nothing behind if the answer of the peers
+// does not lead to a node in its directory. The caller must call the result.
+func (o *options) beginAskingPeers(address *apiAddress) (cleanUp func()) {
+	dir := o.node.DataDir
+	hadDirectory := exists(dir)
+	hadToken := exists(filepath.Join(dir, tokenName))
+	o.beginInDirectory(address, askingPeers)
+	return func() {
+		entries, _ := os.ReadDir(dir)
+		if hadToken || len(entries) != 1 || entries[0].Name() != tokenName {
+			return
+		}
+		_ = os.Remove(filepath.Join(dir, tokenName)) // What remains does no harm.
+		if !hadDirectory {
+			_ = os.Remove(dir)
 		}
 	}
-	lock, err := store.LockDir(dir, datadir.KeepOwner(vfs.Default)) // It creates the directory.
-	if err != nil {
-		return err
+}
+
+// provideToken reports whether a data directory has api.token, which it writes if there is neither a store nor a
+// member list. In any other directory, the lack of that file tells the node that it was restored from a backup.
+// After a failure, the node tries again and explains it.
+func provideToken(dir string) bool {
+	path := filepath.Join(dir, tokenName)
+	if exists(path) {
+		return true
 	}
-	err = newfile.Replace(lock.FS(), filepath.Join(dir, "api.token"), []byte(token.Generate()+"\n"))
-	return errors.Join(err, lock.Close())
+	if dir == "" || exists(filepath.Join(dir, datadir.DatabaseName)) || exists(filepath.Join(dir, "members.json")) {
+		return false
+	}
+	disk := datadir.KeepOwner(vfs.Default)
+	if datadir.CheckLinks(disk, dir) != nil || datadir.MakeDir(disk, dir) != nil {
+		return false
+	}
+	return newfile.Write(path, []byte(token.Generate()+"\n"), 0o600) == nil // It never replaces the token of a node.
 }

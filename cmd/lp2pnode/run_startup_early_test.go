@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,8 +20,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -39,12 +43,12 @@ func answerAt(api, path string) string {
 	return response.Status + " " + string(body)
 }
 
-// runUntilCleanup runs a command in the background.
+// runUntilCleanup runs a command in the background. log gets all of its output.
 func runUntilCleanup(t *testing.T, log io.Writer, args ...string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	env := []string{"HOME=" + t.TempDir()}
 	var running sync.WaitGroup
-	running.Go(func() { run(ctx, args, env, strings.NewReader(""), io.Discard, log) })
+	running.Go(func() { run(ctx, args, env, strings.NewReader(""), log, log) })
 	t.Cleanup(func() {
 		cancel()
 		running.Wait()
@@ -73,15 +77,16 @@ func TestFoundAndJoinAnswerProbesBeforeTheirNodeStarts(t *testing.T) {
 	addr, _ := manet.FromNetAddr(silent.Addr())
 	token.Addrs = append(token.Addrs, addr)
 	for activity, args := range map[string][]string{
-		"founding the ledger": {"found", "union", "--organisation", "north", "--with", "south", "--no-passphrase", "--announce", "/dns4/localhost/tcp/1"},
+		"founding the ledger": {"found", "union", "--organisation", "north", "--with", "south", "--no-passphrase", "--announce", "/dns4/localhost/tcp/1", "--confirm", chain.Hash{1}.String()},
 		"asking the inviter":  {"join", token.String()},
 		askingPeers:           {"join", silent.Addr().String()},
+		"bootstrap peers":     {"--bootstrap", silent.Addr().String()},
 	} {
 		t.Run(activity, func(t *testing.T) {
 			api, dir := freeAddress(t), filepath.Join(t.TempDir(), "new")
 			runUntilCleanup(t, io.Discard, append(append(args, "--data-dir", dir, "--api", api), quietNode...)...)
 			requireStarting(t, api, activity)
-			if _, err := node.ReadToken(vfs.Default, dir); err != nil && activity != askingPeers {
+			if _, err := node.ReadToken(vfs.Default, dir); err != nil {
 				t.Errorf("a script cannot begin: %v", err)
 			}
 		})
@@ -110,6 +115,55 @@ func TestOnlyANodeThatHadAKeyMissesIt(t *testing.T) {
 	}
 	if !warnsOfKey() {
 		t.Error("the node does not notice that it has lost its key")
+	}
+}
+
+// awaitLine returns a writer, and a function that waits until a text has been written to it.
+func awaitLine(t *testing.T, text string) (io.Writer, func()) {
+	var isWritten atomic.Bool
+	return logHook{text, func() { isWritten.Store(true) }}, func() { nodetest.Await(t, text, isWritten.Load) }
+}
+
+func TestCeremoniesWithoutConfirmShareTheAddressOfTheAPI(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	api := freeAddress(t)
+	for range 2 {
+		out, awaitInvitation := awaitLine(t, "lp2pnode join")
+		args := []string{"found", "union", "--organisation", "north", "--with", "south", "--no-passphrase", "--announce", "/dns4/localhost/tcp/1"}
+		runUntilCleanup(t, out, slices.Concat(args, quietNode, []string{"--data-dir", t.TempDir(), "--api", api})...)
+		awaitInvitation()
+	}
+}
+
+func TestFirstStartBesideACopiedGenesisFileMissesNoKey(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	api := freeAddress(t)
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, node.GenesisFile), nodetest.Config().Params.Canonical(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	log := logHook{"the node key is missing", func() { t.Error("a new node warns that it has lost its key") }}
+	runUntilCleanup(t, log, append([]string{"--data-dir", dir, "--api", api}, quietNode...)...)
+	nodetest.Await(t, "the status", func() bool { return strings.HasPrefix(answerAt(api, "/v1/status"), "200") })
+}
+
+func TestStatusSaysWhyItWaitsAndThenSucceeds(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer cancel()
+	startup := httpguard.ServeStartup(ctx, listener, httpguard.StartupConfig{Activity: openingChain, Logger: slog.New(slog.DiscardHandler)})
+	defer startup.Close()
+	server := api.New(nodetest.Start(t, nodetest.Config()).Node, api.Config{})
+	endStart := func() { serving.Go(func() { _ = server.Serve(ctx, startup.HandOver(ctx, server)) }) }
+	args := []string{"status", "--api", listener.Addr().String()}
+	if status := run(ctx, args, []string{"HOME=" + t.TempDir()}, strings.NewReader(""), io.Discard, logHook{openingChain, endStart}); status != 0 {
+		t.Errorf("got the exit status %d", status)
 	}
 }
 

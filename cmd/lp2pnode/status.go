@@ -23,7 +23,10 @@ func newStatus(c *cli) *cobra.Command {
 		if ready {
 			return showReadiness(ctx, c, node)
 		}
-		return show(c, printStatus)(node.Status(ctx))
+		stop := c.options.warnings.explainWait(ctx, node)
+		status, err := node.Status(ctx)
+		stop()
+		return show(c, printStatus)(status, err)
 	})
 	cmd.Flags().BoolVar(&ready, "ready", false, "Show the readiness checks of /readyz instead, and exit with status 1 if the node is not ready.")
 	return cmd
