@@ -75,7 +75,11 @@ func openValidator(t *testing.T, disk vfs.FS) *validatorNode {
 		MaxBlockBytes: 20_000, MaxDataBytes: 4096, Timestamp: 1, Validators: chain.Validators{n.address: 1},
 	}))
 	lock := must(store.LockDir("/data", disk))
-	st := must(store.Open(lock, rules, store.Options{}))
+	st := must(store.Open(lock, rules, store.Options{Observe: func(stage string, _ time.Duration) {
+		if stage == store.StageBlock {
+			n.blocksRead.Add(1)
+		}
+	}}))
 	t.Cleanup(func() { _ = errors.Join(st.Close(), lock.Close()) })
 	n.ledger = must(ledger.Open(st, rules, ledger.Config{Now: stoppedClock}))
 	n.restart()
@@ -149,6 +153,8 @@ type validatorNode struct {
 	address   chain.Address
 	t         *testing.T
 	carol     []byte
+
+	blocksRead atomic.Int64
 }
 
 // mine adds a block with the transactions of the pool.
