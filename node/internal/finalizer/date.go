@@ -36,7 +36,7 @@ func (f *Finalizer) timely(c chain.Candidate) bool {
 	if err != nil || f.isFuture(&b.Header, f.cfg.Now()) {
 		return false // it has not arrived, or should not have
 	}
-	if b.Header.TxCount > 0 && wiring.Of(f.ledger.Finality()).WouldEnd(b.Header.Cursor()) {
+	if b.Header.TxCount > 0 && f.mayBeLast(c) {
 		return false // No certificate could follow, so its records would never get receipts (protocol §12.14).
 	}
 	by, tooLate := f.lateness(&b)
@@ -47,6 +47,15 @@ func (f *Finalizer) timely(c chain.Candidate) bool {
 		f.warnLate = now.Add(warnLateEvery)
 	}
 	return !tooLate
+}
+
+// mayBeLast reports whether a decision for a candidate could end the ledger. The caller holds mu.
+func (f *Finalizer) mayBeLast(c chain.Candidate) bool {
+	if c.Next == f.voters.hash { // No vote is cast before executed has confirmed that.
+		return false
+	}
+	// A faulty leader can name any stored block, and to find the validators after an old one would undo the whole chain.
+	return !f.executed(c) || wiring.Of(f.ledger.Finality()).WouldEnd(chain.Cursor{Height: c.Height, Hash: c.Block})
 }
 
 // LateTip returns for people that the tip came too late to become final, or "".
