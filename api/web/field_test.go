@@ -236,7 +236,7 @@ func TestAlteredDocumentIsNeverGreenInTheOneField(t *testing.T) {
 		if got := eval[[]string](b, greens); !slices.Equal(got, strings.Fields(c.green)) {
 			t.Errorf("%s: want green only for %q, got %q", c.drops, c.green, got)
 		}
-		if shown := eval[string](b, fmt.Sprintf(`document.querySelector(%s).innerText`, quote(rowOf(c.red)))); strings.Contains(shown, "On record since") {
+		if shown := eval[string](b, fmt.Sprintf(`document.querySelector(%s).innerText`, quote(rowOf(c.red)))); strings.Contains(shown, "On record in a block") {
 			t.Errorf("%s: the altered file is called recorded: %s", c.drops, shown)
 		}
 		for _, name := range names { // nothing is ignored

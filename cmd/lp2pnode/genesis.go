@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -68,6 +69,9 @@ func (c *cli) withGenesis(cmd *cobra.Command, run func(chain.Params) error) *cob
 // getGenesis says how to get a genesis file.
 const getGenesis = "copy the genesis file of your chain there, or create one with lp2pnode genesis new"
 
+// findGenesis says where the genesis file of an existing chain is.
+const findGenesis = "pass the genesis file of the chain, which each of its nodes has as " + node.GenesisFile + " in its data directory"
+
 // readGenesis reads a genesis file, or stdin if path is "-".
 func readGenesis(path string, stdin io.Reader) (chain.Params, error) {
 	raw, err := readInput(path, stdin, chain.MaxParamsBytes)
@@ -76,7 +80,7 @@ func readGenesis(path string, stdin io.Reader) (chain.Params, error) {
 		missing := err
 		raw, err = readInput(filepath.Clean(path), nil, chain.MaxParamsBytes)
 		if errors.Is(err, fs.ErrNotExist) {
-			return chain.Params{}, fmt.Errorf("%w; %s", missing, getGenesis)
+			return chain.Params{}, explainMissingGenesis(path, missing)
 		}
 	}
 	if err != nil {
@@ -84,9 +88,20 @@ func readGenesis(path string, stdin io.Reader) (chain.Params, error) {
 	}
 	params, err := chain.ParseParams(raw)
 	if err != nil {
-		return chain.Params{}, fmt.Errorf("%s is not a valid genesis file: %w; %s", path, err, getGenesis)
+		fix := findGenesis // The file may be anything, so the advice must not be to replace it.
+		if filepath.Base(path) == node.GenesisFile {
+			fix = getGenesis
+		}
+		return chain.Params{}, fmt.Errorf("%s is not a valid genesis file: %w; %s", path, err, fix)
 	}
 	return params, nil
+}
+
+func explainMissingGenesis(path string, missing error) error {
+	if hash, err := input.Hash(path); err == nil {
+		return fmt.Errorf("%s is a hash, not a file: %s, and compare the hash with lp2pnode genesis hash FILE", hash, findGenesis)
+	}
+	return fmt.Errorf("%w; %s", missing, getGenesis)
 }
 
 // genesisHash returns the hash that identifies the chain of params, or the zero hash if they are invalid.

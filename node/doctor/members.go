@@ -47,7 +47,9 @@ func (c *checker) checkRemnants(ctx context.Context) (results []Result) {
 		return results
 	}
 	for _, r := range g.Remnants(founders) {
-		if found, fix := g.Describe(r); !r.IsFault() {
+		// A removed node keeps the last list that had it, so only a peer shows that it is still a member.
+		mayBeGone := r.Node == c.self().ID && c.status.Peers == 0
+		if found, fix := g.Describe(r); !r.IsFault() && !mayBeGone {
 			results = append(results, ok("%s; %s", found, fix))
 		}
 	}

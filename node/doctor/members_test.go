@@ -1,0 +1,40 @@
+package doctor
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/departure"
+)
+
+func TestMemberWithoutPeersNeitherVouchesForItselfNorBlamesTheNetwork(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var answer any = map[string]any{"records": []any{}, "behind": "it is cut off", "behind_code": "no_quorum"}
+		if r.URL.Path == "/v1/discovery" {
+			answer = client.Discovery{Missing: []client.MissingPeer{{Error: "it closes each connection"}}}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	defer api.Close()
+	group := &departure.Group{
+		Organisations: &client.Organisations{Organisations: []client.Organisation{{Name: "north", Administrator: "key"}}},
+		Validators:    &client.Validators{Validators: []client.Validator{{Address: "owner", Power: 1}}},
+		Members:       &client.Members{Owner: "owner", Members: []chain.Address{"owner", "self"}},
+	}
+	for peers, isConnected := range []bool{false, true} {
+		c := &checker{rules: &chain.Rules{}, api: client.New(api.URL), group: group, status: &client.Status{PeerID: "self", Peers: peers}}
+		if got := c.checkRemnants(t.Context()); (len(got) == 1) != isConnected {
+			t.Errorf("with %d peers, the check of the members gives %+v", peers, got)
+		}
+		got := c.checkQuorum(t.Context(), 4)
+		if len(got) != 1 || strings.Contains(got[0].Fix, "check this node's network") != isConnected {
+			t.Errorf("with %d peers, the check of the quorum gives %+v", peers, got)
+		}
+	}
+}
