@@ -7,6 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/hashlimit"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // limitsItself reports whether the settings leave the limit of the hash rate to the node.
@@ -21,7 +22,7 @@ func (n *Node) limitNewcomer(sealer miner.Sealer) miner.Sealer {
 	}
 	n.hashLimit = hashlimit.New(hashlimit.Config{
 		Sealer: limitable, Params: cfg.Params, Store: n.store, Self: n.key.address,
-		FS: cfg.FS, Path: cfg.path(hashlimitfile.Name), Logger: n.log,
+		FS: cfg.FS, Path: cfg.path(hashlimitfile.Name), Logger: n.log, Advice: health.LiftHashLimit,
 		PeerHeight: n.greatestPeerHeight, PeerLimit: n.askPeerLimit,
 	})
 	return n.hashLimit

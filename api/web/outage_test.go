@@ -41,6 +41,7 @@ func TestClerkGetsOneSentenceWithOneAndWithTwoValidatorsOff(t *testing.T) {
 	north.newestOf(stop())
 	b.recordFile("Contract 17.pdf")
 	b.awaitRow("Contract 17.pdf", "recorded")
+	b.awaitText(rowOf("Contract 17.pdf"), "On record in a block dated ") // Its proof has a later time.
 	b.checkWords("one-off-records")
 	b.view("#/network")
 	b.awaitText("#margin", "They are a quorum")

@@ -66,8 +66,8 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 	}
 	p := purposeOf(cmd)
 	c.locate(cmd.Context(), p, nil)
-	mayCreate := p == toRead || p == toChange // a node warns in its log
-	if l := c.settings.location; l.namesake != nil && mayCreate {
+	warnsInLog := p == toStart || p == toJoin
+	if l := c.settings.location; l.namesake != nil && !warnsInLog && p != toVerify { // a verdict stays the first line
 		fmt.Fprintf(c.err, "warning: %s: %s\n", missedNamesakeText, printable(l.namesakeFix()))
 	}
 }

@@ -98,6 +98,8 @@ func printChains(out *printer, list []listedChain) {
 	}
 }
 
+const noChoiceText = "No chain is chosen any more, so lp2pnode starts the default data directory.\n"
+
 func newChainUse(c *cli) *cobra.Command {
 	cmd := c.withJSON(&cobra.Command{
 		Use:   "use [NAME|DIR]",
@@ -118,7 +120,7 @@ If the ledger ends later and the machine has a successor, commands ask you to ch
 			if err := c.env.choose(localChain{}); err != nil {
 				return err
 			}
-			return c.showf(fields{"chosen": false}, "No chain is chosen any more, so lp2pnode starts the default data directory.\n")
+			return c.showf(fields{"chosen": false}, noChoiceText)
 		case len(args) == 0:
 			return usagef("NAME or DIR is missing; lp2pnode chain list shows the chains of this machine")
 		}
@@ -161,27 +163,32 @@ is, and the machine remembers it again when you start its node or choose it.`,
 			if err != nil {
 				return err
 			}
-			if err := c.env.forget(one, args[0]); err != nil {
+			wasChosen, err := c.env.forget(one, args[0])
+			if err != nil {
 				return err
 			}
-			return c.showf(fields{"chain_id": one.ID, "data_dir": one.Dir}, "Forgot %s. Nothing was deleted.\n", one.Dir)
+			text := "Forgot %s. Nothing was deleted.\n"
+			if wasChosen {
+				text += "It was your default. " + noChoiceText
+			}
+			return c.showf(fields{"chain_id": one.ID, "data_dir": one.Dir, "was_chosen": wasChosen}, text, one.Dir)
 		},
 	})
 }
 
 // forget removes a directory from the list and from the choice. arg is how the user has named it.
-func (e environment) forget(one localChain, arg string) error {
+func (e environment) forget(one localChain, arg string) (wasChosen bool, _ error) {
 	usual := e.dataDir()
 	list := userdir.ListFile(e.get)
 	choice, err := e.choice()
 	isChosen := userdir.Same(choice.Dir, one.Dir)
 	switch {
 	case err != nil: // writing the file again would drop the line that may be the choice
-		return errUnreadableChoice(err)
+		return false, errUnreadableChoice(err)
 	case !one.Exists && !isChosen && !userdir.IsListed(list, one.Dir):
-		return errNoSuchChain(arg)
+		return false, errNoSuchChain(arg)
 	case one.Exists && userdir.Same(one.Dir, usual):
-		return usagef("%s is the default data directory, which cannot be forgotten: to keep commands from using it, "+
+		return false, usagef("%s is the default data directory, which cannot be forgotten: to keep commands from using it, "+
 			"make another chain the default with %s", one.Dir, useCommand)
 	}
 	// A crash between the two writes leaves the directory listed, so the command can be repeated.
@@ -195,9 +202,9 @@ func (e environment) forget(one localChain, arg string) error {
 		}
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
-	return userdir.Forget(list, one.Dir)
+	return isChosen, userdir.Forget(list, one.Dir)
 }
 
 // findChain returns the listed chain with a name, or else describes the directory with that path.

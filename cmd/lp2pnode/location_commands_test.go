@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -51,7 +52,7 @@ func TestListShowsTheStateOfEachChain(t *testing.T) {
 	if err := json.Unmarshal([]byte(stdout), &list); err != nil || len(list) != 3 || list[0].IsDefault || list[2] != want {
 		t.Errorf("want the chosen directory as missing, got %v\n%s", err, stdout)
 	}
-	d.want("chain forget "+usual+"-earlier", exitSuccess, "^Forgot")
+	d.want("chain forget "+usual+"-earlier", exitSuccess, "^Forgot.*\nIt was your default. No chain is chosen")
 	d.want("chain list", exitSuccess, `\nlan \* `)
 }
 
@@ -112,7 +113,7 @@ func TestDirectoryBesideTheDefaultStaysForgottenUntilItStarts(t *testing.T) {
 	d, usual := newHome(t)
 	putChain(t, usual+"-union", "union")
 	d.remember(usual + "-union")
-	d.want("chain forget union", exitSuccess, "Nothing was deleted")
+	d.want("chain forget union", exitSuccess, "Nothing was deleted.\n$")
 	d.want("validator address", exitSuccess, "^12D3KooW")
 	d.remember(usual + "-union")
 	d.want("validator address", exitUsage, "several to choose from")
@@ -223,4 +224,14 @@ func TestStartWarnsOfANewerCopyOfItsNode(t *testing.T) {
 	want(small, self, height-1, "has a newer copy of this node.*large.*lp2pnode chain use ")
 	want(small, self, height, "^$")
 	want(small, keys.Generate().Address(), 0, "^$")
+
+	key, err := os.ReadFile(filepath.Join(cfg.DataDir, "node.key"))
+	if err = errors.Join(err, os.Mkdir(small, 0o700), os.WriteFile(filepath.Join(small, "node.key"), key, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	cfg.DataDir = small
+	cfg.Mine = false
+	nodetest.Start(t, cfg).Stop()
+	d.want("doctor --data-dir @small --listen /ip4/127.0.0.1/tcp/0 --mdns=false", exitSuccess,
+		"directory +note +the start will warn: this machine has a newer copy of this node in .*large")
 }

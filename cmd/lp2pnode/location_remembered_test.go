@@ -263,6 +263,8 @@ func TestRelativeVariableThatMissesAKnownNodeGetsAWarning(t *testing.T) {
 	d, _, ledger := newHomeWithAStoppedLedger(t)
 	t.Chdir(t.TempDir())
 	d.env = append(d.env, "LP2P_DATA_DIR=union")
+	d.want("status", exitFailure, "^warning: the relative path in LP2P_DATA_DIR ")
+	d.want("doctor --api off --listen /ip4/127.0.0.1/tcp/0 --mdns=false", exitSuccess, "^warning: the relative path in LP2P_DATA_DIR ")
 	d.want("validator address", exitSuccess, "^warning: the relative path in LP2P_DATA_DIR .* chain union in "+regexp.QuoteMeta(ledger)+".*\nCreated ")
 	d.want("validator address", exitSuccess, "^12D3KooW")
 	d.want("validator address --data-dir east", exitSuccess, "^Created the data directory .+east, which has no chain yet.\n12D3KooW")

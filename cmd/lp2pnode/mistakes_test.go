@@ -52,7 +52,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"a number without a unit", "genesis new slow.json --interval 10", "write for example 30s"},
 		{"a negative number", "blocks --limit -3", "write a whole number"},
 		{"an IP address with a typing error", "--bootstrap 192.168.1", "write for example 192.168.1.5"},
-		{"another file as genesis file", "--genesis report.pdf", "copy the genesis file of your chain there"},
+		{"another file as genesis file", "--genesis report.pdf", "pass the genesis file of the chain"},
 		{"a directory that does not exist", "genesis new new/lab.json", "create the directory new first"},
 		{"a backup that is none", "restore . --data-dir restored", "not a directory that lp2pnode backup wrote"},
 		{"another file as blocks", "chain import report.pdf --data-dir imported", "pass a file that lp2pnode chain export wrote"},

@@ -212,7 +212,7 @@ The exit status is 0 if all is well, 1 if there is a problem, and 2 for a usage 
 	return c.withSettings(withPurpose(cmd, toDiagnose), func(ctx context.Context, _ []string) error {
 		o := c.options
 		results, problems := []doctor.Result{}, 0
-		err := doctor.Run(ctx, o.doctorConfig(), func(r doctor.Result) {
+		report := func(r doctor.Result) {
 			results = append(results, r)
 			if !r.OK {
 				problems++
@@ -223,7 +223,13 @@ The exit status is 0 if all is well, 1 if there is a problem, and 2 for a usage 
 			if !c.json {
 				printCheck(c.out, r)
 			}
-		})
+		}
+		err := doctor.Run(ctx, o.doctorConfig(), report)
+		if err == nil {
+			for _, note := range o.checkCopies() {
+				report(note)
+			}
+		}
 		if c.json && err == nil {
 			err = printJSON(c.out, results)
 		}

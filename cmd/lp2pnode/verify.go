@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,7 +179,7 @@ func (v *verifier) client() (_ *client.Client, err error) {
 func (v *verifier) run(ctx context.Context, path string) (err error) {
 	o := job.VerifyOptions{Path: v.file, LeftOut: func(path string, why error) { v.progress("").note(fmt.Sprintf("left out %q: %v", path, why)) }}
 	if o.Options, err = v.parseFlags(); err != nil {
-		return err
+		return cmp.Or(findSwappedGenesis(path, v.genesis), err)
 	}
 	if err := v.witnesses.apply(&o); err != nil {
 		return err

@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/ed25519"
 	"io"
 	"os"
 
@@ -10,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -96,8 +99,11 @@ func (g *givenReceipt) findSlip(ctx context.Context, o job.VerifyOptions, found 
 	if o.Content == nil && isReceiptFile(o.Path) && (isDocument || g.fitsIfSwapped(ctx, o, found)) {
 		return swappedError(o.Path, g.path)
 	}
-	if found == nil || !isDocument {
+	if found == nil {
 		return nil
+	}
+	if !isDocument {
+		return findTrustedGenesis(o.Options, found)
 	}
 	name := g.path
 	if g.stdin != nil {
@@ -116,4 +122,40 @@ func (g *givenReceipt) fitsIfSwapped(ctx context.Context, o job.VerifyOptions, f
 	o.Current = false // The swap is a slip even if the record has been replaced since.
 	swapped, err := job.Verify(ctx, receipt, o)
 	return err == nil && swapped.Result != record.NotValid
+}
+
+// findTrustedGenesis returns an error if --trust has the genesis hash of the receipt's chain. That needs no genesis file,
+// because the sender's signature covers the hash.
+func findTrustedGenesis(o record.Options, found *record.BatchVerdict) error {
+	r := found.Receipt
+	if o.Trust == nil || r == nil || !isSignedFor(&r.Transaction, *o.Trust) {
+		return nil
+	}
+	const slip = "--trust: that is the genesis hash of the receipt's chain, but the flag takes the hash of block %d: "
+	rules := cmp.Or(found.Predecessor, o.Genesis)
+	switch {
+	case r.Finality == nil:
+		return usagef(slip+"ask somebody whom you trust for that hash, which lp2pnode block %[1]d shows", r.Tip.Height)
+	case rules != nil && rules.Genesis().Hash == *o.Trust:
+		return usagef(slip+"your genesis file has this genesis hash, so it is the right file, and you can leave out --trust", r.Tip.Height)
+	}
+	return usagef(slip+"ask a member for the genesis file, check that lp2pnode genesis hash FILE prints your hash, "+
+		"and pass --genesis FILE instead", r.Tip.Height)
+}
+
+func isSignedFor(tx *chain.Transaction, genesis chain.Hash) bool {
+	key, err := tx.From.Key()
+	return err == nil && len(key) == ed25519.PublicKeySize && ed25519.Verify(key, tx.SignedBytes(genesis), tx.Signature[:])
+}
+
+// findSwappedGenesis returns an error if the receipt follows --genesis, and the genesis file is in its place.
+func findSwappedGenesis(path, genesis string) error {
+	if _, isFile := readHead(path); !isFile || !isReceiptFile(genesis) {
+		return nil
+	}
+	if _, err := readGenesis(path, nil); err != nil {
+		return nil
+	}
+	return usagef("%s is the receipt, so it comes first, and the genesis file follows --genesis: pass %s --genesis %s",
+		genesis, pathArgument(genesis), pathArgument(path))
 }

@@ -315,9 +315,20 @@ func (c *checker) checkQuorum(ctx context.Context, validators int) []Result {
 	case page.BehindCode == "":
 		return nil
 	case page.BehindCode == "no_quorum", page.BehindCode == "no_peers" && validators > 1:
-		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind).as(condition.NoQuorum)}
+		return []Result{problem(c.quorumFix(ctx), "the node is behind: %s", page.Behind).as(condition.NoQuorum)}
 	}
 	return c.warningsOf(condition.NoQuorum) // A lookup names only one cause.
+}
+
+// quorumFix leaves the advice to checkMissing if a node without peers knows why they are missing. The cause need not
+// be the network, because the members may have removed the node.
+func (c *checker) quorumFix(ctx context.Context) string {
+	if c.status.Peers == 0 {
+		if found, err := c.api.Discovery(ctx); err == nil && len(found.Missing) > 0 {
+			return "this node has no peers, so follow the advice about the missing peers below"
+		}
+	}
+	return "check this node's network, and ask the other operators whether their validators run"
 }
 
 // checkVotes names the open votes that the running node has not cast. They are no problem, because

@@ -39,7 +39,7 @@ function activity(st) {
 /** @param {Status} st */
 function ledgerFacts(st) {
   const genesis = fact("Genesis hash", copyable(st.genesis),
-    "It identifies this ledger. Give it to anyone who wants to check one of your proofs.", { class: "fact genesis" });
+    "It identifies this ledger. Anyone who checks one of your proofs compares it with the hash in the proof.", { class: "fact genesis" });
   if (st.ended) return [genesis, st.store && fact("Size", bytes(st.store.bytes), "It does not grow any more.")];
   return [
     genesis,

@@ -101,14 +101,15 @@ export async function settleAll(row, sender, placed) {
 }
 
 /**
- * Says what the node knows about a record.
+ * Says what the node knows about a record. The producer chooses the date of a block, so that date is no proof, and in an
+ * outage the block becomes final much later.
  * @param {RecordEntry} r @param {string} name of the user's file @param {string} [behind]
  */
 export function recordWords(r, name, behind) {
   const { status } = r.standing;
   return [
     h("b", {}, "On record"), r.file && !sameName(r.file.name, name) && ` as ${quoted(r.file.name)}`,
-    " since ", zoned(r.timestamp), ", from ", r.organisation ? organisationLink(r.organisation) : accountLink(r.from),
+    " in a block dated ", zoned(r.timestamp), ", from ", r.organisation ? organisationLink(r.organisation) : accountLink(r.from),
     r.subject && [", about ", h("a", { href: "#/history/" + encodeURIComponent(r.subject) }, r.subject)],
     !r.settled && ", but not settled yet", ". ",
     status === "stolen" ? h("b", { class: "warning" }, "That record was signed with a stolen key.")
@@ -130,7 +131,8 @@ export function proofButton({ app }, row, receipt, style) {
     fill(out, h("p", { class: "quiet" }, "Waiting for the receipt…"));
     try {
       await (await loaded(app.live, import("./proofsave.js"))).saveProof(await receipt(), row.name);
-      fill(out, h("p", { class: "quiet" }, "The proof is in your downloads. Hand it out together with the original."));
+      fill(out, h("p", { class: "quiet" }, "The proof is in your downloads. Hand it out together with the original. ",
+        "It states the time by which the record was confirmed, which can be later than the date of its block."));
     } catch (error) {
       fill(out, errorMessage(error));
     }

@@ -225,11 +225,13 @@ func manualCell(f Facts, p Purpose) string {
 		return "you choose"
 	case p == Ask && d.Node == nil:
 		return "error"
+	case p == Ask && d.Node.Dir == f.Default.Dir:
+		return "default directory's node"
 	case p == Ask:
 		return "that node"
 	case d.Origin == FromChoice:
 		return "chosen directory"
-	case d.Origin == FromNode:
+	case d.Origin == FromNode && d.Dir != f.Default.Dir:
 		return "that node's directory"
 	}
 	return "default directory"

@@ -108,9 +108,20 @@ func (f Facts) NeedsOnlyChosenNode() bool { return f.isSettled() && !f.NamesAPI 
 
 // NeedsOtherNodes reports whether Running counts, after the API address has been asked.
 func (f Facts) NeedsOtherNodes() bool {
+	isKnownAtAddress := f.isOwnAtAddress() && f.knows(f.AtAddress.Chain)
+	return !f.NamesAPI && f.Answer != Silence && !isKnownAtAddress
+}
+
+// isOwnAtAddress reports whether the API address has a node of the user that a command may follow.
+func (f Facts) isOwnAtAddress() bool {
 	at := f.AtAddress
-	isOwnAtAddress := at != nil && at.IsOwn && !f.passesOver(at.Chain)
-	return !f.NamesAPI && f.Answer != Silence && !isOwnAtAddress
+	return at != nil && at.IsOwn && !f.passesOver(at.Chain)
+}
+
+// knows reports whether a directory is among Chains. One that belongs to the user is not if its node was started
+// with another home directory.
+func (f Facts) knows(c Chain) bool {
+	return slices.ContainsFunc(f.Chains(), func(one Chain) bool { return one.Dir == c.Dir })
 }
 
 // Admits reports whether a chain is that of the genesis file, if the user has named one.

@@ -155,8 +155,8 @@ func (d *Decision) takeChoice(f Facts) {
 	}
 }
 
-// findNode returns the node that the command is about, or nil. The user's own node at the API address comes
-// first, then the node of a known directory, and last another user's node at that address.
+// findNode returns the node that the command is about, or nil. The node of a known directory comes first,
+// above all at the API address, and last any other node at that address.
 func (d *Decision) findNode(f Facts, p Purpose) *Node {
 	if f.NeedsOnlyChosenNode() {
 		return d.findChosenNode(f)
@@ -173,6 +173,8 @@ func (d *Decision) findNode(f Facts, p Purpose) *Node {
 	switch {
 	case len(live) == 1:
 		return &live[0]
+	case f.isOwnAtAddress():
+		return at
 	case len(live) > 1 && p != Verify: // a verdict does not depend on a node that nobody has named
 		d.refuseNodes(SeveralNodes, live...)
 	case at != nil && f.passesOver(at.Chain):
@@ -285,7 +287,8 @@ func (f Facts) isAmbiguous(node *Node) bool {
 	}
 	isAwayFromAddress := node.API != "" && !node.IsAtAddress
 	hasOtherChain := slices.ContainsFunc(f.Chains(), func(c Chain) bool { return c.Genesis != node.Genesis })
-	return hasOtherChain || isAwayFromAddress && f.Answer == Somebody
+	isUnknown := !f.NamesAPI && len(f.Chains()) > 0 && !f.knows(node.Chain)
+	return hasOtherChain || isUnknown || isAwayFromAddress && f.Answer == Somebody
 }
 
 // filter returns the elements for which keep is true, in a new slice.

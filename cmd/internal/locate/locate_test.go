@@ -33,7 +33,8 @@ func forRandomMachines(t *testing.T, check func(c testCase)) {
 			}
 		}
 		if c.facts.AtAddress == nil {
-			add(pick("#", "#", "somebody", "silence", "unlisted service union ended foreign", "unlisted service next foreign"))
+			add(pick("#", "#", "somebody", "silence", "unlisted service union ended foreign", "unlisted service next foreign",
+				"unlisted north next"))
 		}
 		add(pick("#", "#", "chosen default", "chosen a"))
 		if check(c); t.Failed() {

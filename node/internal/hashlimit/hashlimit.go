@@ -51,6 +51,7 @@ type Config struct {
 	FS     vfs.FS
 	Path   string // of hashlimitfile.Name
 	Logger *slog.Logger
+	Advice string // says in the log how to lift the limit
 
 	PeerHeight func() uint64                 // returns the greatest height that a peer claims
 	PeerLimit  func(context.Context) float64 // returns the limit of a bootstrap peer's miner, or 0
@@ -92,7 +93,7 @@ func (s *Sealer) setLimit(limit float64) {
 	}
 	s.cfg.Sealer.SetMaxHashrate(limit)
 	s.cfg.Logger.Info("mining is limited to the hash rate of the other miners, so that they do not stall when this node leaves",
-		"hashes_per_second", uint64(limit), "hint", "to lift the limit, start the node with --max-hashrate 0")
+		"hashes_per_second", uint64(limit), "hint", s.cfg.Advice)
 }
 
 // Reload applies the operator's limit if isGiven is true, and otherwise the Sealer's own.

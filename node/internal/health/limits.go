@@ -60,8 +60,10 @@ func warnLimits(f *Facts) (warnings []Check) {
 	return warnings
 }
 
-// liftHashLimit is the advice for a miner that has limited itself.
-const liftHashLimit = "to lift the limit, start the node with --max-hashrate 0"
+// LiftHashLimit is the advice for a miner that has limited itself. Deleting the file would not do, because a node that
+// has not mined a block yet would then limit itself again.
+const LiftHashLimit = "to lift the limit for good, write 0 into max-hashrate.txt in the data directory and restart the node; " +
+	"for one run, start it with --max-hashrate 0"
 
 // OwnHashLimit returns a note if the miner has limited itself to so many hashes a second, and nothing for 0.
 func OwnHashLimit(limit float64) []Check {
@@ -69,5 +71,5 @@ func OwnHashLimit(limit float64) []Check {
 		return nil
 	}
 	detail := fmt.Sprintf("this node has limited itself to %.0f hashes a second, the rate of the other miners when it first mined", limit)
-	return []Check{{Name: "mining", Code: "hashrate_limited", Detail: detail, Fix: liftHashLimit}}
+	return []Check{{Name: "mining", Code: "hashrate_limited", Detail: detail, Fix: LiftHashLimit}}
 }

@@ -51,7 +51,7 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 	}
 	cause = fmt.Sprintf("this node mines at %.0f hashes a second, so alone it needs about %s for the next block", m.Hashrate, m.ExpectedWait.Round(time.Second))
 	if m.OwnLimit > 0 {
-		return fmt.Sprintf("%s, and it has limited itself to %.0f hashes a second", cause, m.OwnLimit), liftHashLimit
+		return fmt.Sprintf("%s, and it has limited itself to %.0f hashes a second", cause, m.OwnLimit), LiftHashLimit
 	}
 	return cause, "wait, or add hash power: raise --max-hashrate if you have set it, raise --miner-threads, or start another miner"
 }
