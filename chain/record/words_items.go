@@ -205,7 +205,10 @@ func (r *report) explainItems() (all []string) {
 	if len(c.erasedLines) > 0 {
 		all = append(all, "An erased line keeps its place in the log, and may have any text.")
 	}
-	if c.Unproved > 0 || c.DamagedLine > 0 || r.has(CodeLogGrown) {
+	isUnfinished := c.Unproved > 0 || c.DamagedLine > 0 || r.has(CodeLogGrown)
+	if isUnfinished && r.Node != nil && !r.Node.Ended.IsZero() {
+		all = append(all, "The ledger has ended, so no further receipt will come. To copy the part that is proved, run lp2pnode receipt trim.")
+	} else if isUnfinished {
 		all = append(all, "If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.")
 	} else if c.Format == Log && r.provesContent() {
 		all = append(all, "The date is that of the last batch. The receipt file cannot show whether the log went on after it.")

@@ -144,7 +144,7 @@ func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lo
 			err = run(ctx, l, args[0])
 		}
 		if errors.Is(err, errNoRecord) {
-			return err
+			return fmt.Errorf("%w%s", err, c.env.adviseOnPredecessors(ctx, l.node))
 		}
 		return asUsage(err)
 	}, "data-dir")

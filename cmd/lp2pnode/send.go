@@ -203,6 +203,9 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 		return s.survey(ctx, s.key.Address())
 	}
 	entry, err := s.keys.choose(s.keyName)
+	if errors.Is(err, errNoKey) && hasLedgerEnded(ctx, s.node) { // A new key would not help.
+		return errors.New("the ledger has ended, and takes no more records: name a node of the next ledger with --data-dir or --api")
+	}
 	if errors.Is(err, errNoKey) && t.Amount > 0 {
 		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node))
 	} else if err != nil {

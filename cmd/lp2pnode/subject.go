@@ -30,7 +30,7 @@ safe to repeat the command, and you can still record a new version later.`,
 		case jobCode(err) == job.CodeNoRecord && abbrev.Unmistakable(abbrev.Transaction, args[0]):
 			return errors.Join(err, abbrev.RequireFull(abbrev.Transaction, args[0]))
 		case jobCode(err) == job.CodeNoRecord:
-			return fmt.Errorf("%w; see lp2pnode history %s%s", err, shellQuote(args[0]), c.nodeFlags())
+			return fmt.Errorf("%w; see lp2pnode history %s%s%s", err, shellQuote(args[0]), c.nodeFlags(), c.env.adviseOnPredecessors(ctx, s.node))
 		case result == nil:
 			return err
 		case jobCode(result.Warning) == job.CodeLastBatch:
