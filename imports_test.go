@@ -129,7 +129,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet p2p"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
 	{"internal/ending/endingtest", "ends ledgers for tests", "chain internal/ending node node/nodetest"},
-	{"node/doctor", "finds what keeps a node from working", "internal/problems node/internal/condition node/internal/health api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/group/openchain internal/safefile internal/safefile/datadir miner node p2p p2p/reputation internal/netif internal/certlife chain/input node/members internal/group/trial internal/hashlimitfile internal/httpguard internal/nodekey node/internal/peerlist internal/ending api/client/job"},
+	{"node/doctor", "finds what keeps a node from working", "internal/problems node/internal/condition node/internal/health api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/group/openchain internal/safefile internal/safefile/datadir miner node p2p p2p/reputation internal/netif internal/certlife chain/input node/members internal/group/trial internal/hashlimitfile internal/httpguard internal/nodekey node/internal/peerlist internal/ending api/client/job internal/userdir"},
 	{"docs", "the pages that the program reads", ""},
 	{"cmd/internal/locate", "decides which data directory, node and keys a command uses, as a pure function", "chain"},
 	{"cmd/internal/manual", "shows the manual and help texts on a terminal", ""},

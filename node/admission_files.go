@@ -57,7 +57,7 @@ func (a *Admission) openMembers(firstRun bool) error {
 	case n.hasEnded() && (wasMember || !cfg.MembersOnly): // An export has no member list, and an archive needs no peers.
 		n.log.Info("this node has no member list, so it serves the ended ledger without peers")
 	case defaults.Closed(cfg.Params) && !cfg.MembersOnly:
-		return fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoMemberList)
+		return n.errNoMemberList(wasMember)
 	case wasMember:
 		return fmt.Errorf("%w, but %s is missing (to leave the network, remove %s too); copy it from a member",
 			nodeerr.ErrLostMemberList, cfg.path(memberFile), groupFile)
@@ -66,6 +66,18 @@ func (a *Admission) openMembers(firstRun bool) error {
 		return a.members.Create()
 	}
 	return nil
+}
+
+// errNoMemberList also names the cause that an export has. An archive needs no list, but without the finality
+// certificates, the node cannot know that the ledger has ended.
+func (n *Node) errNoMemberList(wasMember bool) error {
+	err := fmt.Errorf("chain %s %w", n.cfg.Params.ChainID, nodeerr.ErrNoMemberList)
+	final := n.ledger.Final().Height
+	if wasMember || n.cfg.Params.Validators == nil || n.ledger.Tip().Tip.Height <= final {
+		return err
+	}
+	return fmt.Errorf("the blocks after block %d have no finality certificates, so if this is the export of an ended ledger, "+
+		"import it again with its .finality file; otherwise, %w", final, err)
 }
 
 // readGroupFile reads memberFile or groupFile, and reports whether it exists.

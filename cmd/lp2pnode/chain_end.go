@@ -35,6 +35,10 @@ lp2pnode status shows it. Each validator's operator runs this command, which wai
 final. Until enough have voted, the ledger works as before, and lp2pnode validator withdraw takes
 your vote back.
 
+On a terminal, the command asks for confirmation. In a script, NAME is the only confirmation. Unless
+you name the node with --data-dir or --api, it has to be your only node of that ledger, or the one
+that you have chosen with lp2pnode chain use.
+
 ` + aboutEnd,
 		Example: "  lp2pnode chain end union-2026",
 	}
@@ -55,17 +59,21 @@ type endVote struct {
 }
 
 func (s *sender) voteToEnd(ctx context.Context, name string) error {
-	status, err := s.node.Status(ctx)
+	status, err := localStatus(ctx, s.node)
 	if err != nil {
 		return err
 	}
 	if name != status.ChainID {
-		return fmt.Errorf("the node keeps the ledger %s, not %.60q, so nothing was sent: choose the node with --data-dir", status.ChainID, name)
+		named := s.keys.env.chainsWhere(func(one localChain) bool { return one.ID == name })
+		return fmt.Errorf("the node keeps the ledger %s, not %.60q, so nothing was sent: pass %s", status.ChainID, name, nodeChoices(named))
 	}
 	if status.Ended != nil {
 		return s.showEnd(ctx, status)
 	}
 	if err := ballot.CheckEnd(status); err != nil {
+		return err
+	}
+	if err := s.keys.options.requireMeantNode(status, s.node); err != nil {
 		return err
 	}
 	if err := s.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
@@ -128,7 +136,7 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 	if err != nil {
 		return err
 	}
-	status, err := s.node.Status(ctx)
+	status, err := localStatus(ctx, s.node)
 	if err != nil {
 		return err
 	}
@@ -142,8 +150,20 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 		return errors.New("the validators have changed meanwhile, which discards all open votes: repeat the command")
 	}
 	const text = "You have voted to end %s: %s.\n" +
-		"The ledger works as before until enough validators have voted. To take your vote back, run lp2pnode validator withdraw.\n"
-	return s.keys.showf(endVote{Power: tally.Power, Needed: tally.Needed}, text, status.ChainID, tally)
+		"The ledger works as before until enough validators have voted. To take your vote back, type:\n\n    %s\n"
+	return s.keys.showf(endVote{Power: tally.Power, Needed: tally.Needed}, text, status.ChainID, tally, s.withdrawCommand(status))
+}
+
+// withdrawCommand always names the node, because the successor may be the user's default by the time that it is needed.
+func (s *sender) withdrawCommand(status *client.Status) string {
+	flags := s.keys.nodeFlags()
+	if flags == "" {
+		flags = " --data-dir " + shellQuote(status.DataDir)
+	}
+	if s.keyName != "" {
+		flags += " --key " + shellQuote(s.keyName)
+	}
+	return "lp2pnode validator withdraw" + flags
 }
 
 func (s *sender) showEnd(ctx context.Context, status *client.Status) error {
@@ -154,6 +174,15 @@ func (s *sender) showEnd(ctx context.Context, status *client.Status) error {
 	const text = "The ledger %s has ended. Its last block is block %d of %s, whose hash is\n\n    %s\n\n" +
 		"Record that hash in the next ledger or publish it, so that nobody can pass off another history as this one.\n"
 	return s.keys.showf(endVote{Ended: last}, text, status.ChainID, last.Height, timestampText(last.Timestamp), last.Hash)
+}
+
+// hasLedgerEnded takes a node's word, so it is only good for choosing advice. The node may be nil.
+func hasLedgerEnded(ctx context.Context, node *client.Client) bool {
+	if node == nil {
+		return false
+	}
+	status, err := node.Status(ctx)
+	return err == nil && status.Ended != nil
 }
 
 // endedText describes the last block for lp2pnode status.

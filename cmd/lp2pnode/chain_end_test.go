@@ -50,12 +50,13 @@ func TestValidatorsEndTheirLedger(t *testing.T) {
 	d.want("chain end other", exitFailure, `^lp2pnode: the node keeps the ledger test, not "other", so nothing was sent`)
 	d.want("chain end test --key default", exitFailure, "^lp2pnode: only validators vote")
 
-	d.want("chain end test --key minor", exitSuccess, "Nobody can withdraw.*You have voted to end test: 1 of 3 needed votes.*validator withdraw")
+	d.want("chain end test --key minor", exitSuccess, "Nobody can withdraw.*You have voted to end test: 1 of 3 needed votes.*validator withdraw --api .* --key minor\n")
 	d.want("chain end test --key minor", exitSuccess, "^You have voted to end test: 1 of 3")
 	d.want("validator list", exitSuccess, "Proposal to end the ledger: 1 of 3")
 	d.want("status", exitSuccess, "a vote waits for you, to end the ledger.*lp2pnode chain end NAME")
 	d.want("doctor", exitFailure, `problem +a vote to end the ledger is open, and never expires: 1 of 3[^\n]*\n[^\n]*lp2pnode validator withdraw`)
 	d.want("validator withdraw --key minor", exitSuccess, "You have withdrawn your vote to end the ledger")
+	d.want("validator withdraw --key minor", exitSuccess, "^You have no open vote on the ledger test, so there is nothing to withdraw\\.\n")
 	d.want("record --text between --key default --wait", exitSuccess, "")
 
 	d.want("chain end test", exitSuccess, "Nobody can withdraw.*The ledger test has ended")

@@ -148,7 +148,11 @@ func (s *sender) showWithdrawal(ctx context.Context, before departure.Group, int
 		fmt.Fprintf(&text, "The removal of %s is no longer scheduled on this node.\n", before.Label(id))
 	}
 	result := withdrawnVotes{intent.Organisation, intent.Validator, append([]chain.Address{}, intent.Removals...)}
-	return s.keys.showLines(result, cmp.Or(text.String(), "You have no open vote, so there is nothing to withdraw.\n"))
+	if text.Len() == 0 {
+		fmt.Fprintf(&text, "You have no open vote on the ledger %s, so there is nothing to withdraw%s.\n",
+			s.rules.Params.ChainID, s.keys.env.adviseOnPredecessors(ctx, s.node))
+	}
+	return s.keys.showLines(result, text.String())
 }
 
 // noteReplaced says which open votes a new one has replaced, and cancels the removals that were

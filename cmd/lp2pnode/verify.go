@@ -211,6 +211,10 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 	if noNode != nil && (found.Code == record.CodeNoTrust || found.Code == record.CodeUntrustedRecovery) {
 		return asUsage(noNode)
 	}
+	needsEarlierNode := found.Predecessor != nil && found.Result == record.NotProved && found.Status == record.Unknown
+	if o.Current && needsEarlierNode {
+		found.Basis += " Name a node of that earlier ledger with --api or --data-dir."
+	}
 	if err := v.showVerdict(found, o.Path); err != nil {
 		return asUsage(err)
 	}

@@ -62,7 +62,7 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 	if err != nil {
 		return asUsage(err)
 	}
-	found.Basis += adviseOnSeries(found, o)
+	found.Basis += adviseOnSeries(ctx, found, o)
 	if err := show(v.cli, printSeriesVerdict)(found, nil); err != nil {
 		return asUsage(err)
 	}
@@ -70,7 +70,7 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 }
 
 // adviseOnSeries says what to do about a verdict. Each sentence begins with a space.
-func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice string) {
+func adviseOnSeries(ctx context.Context, v *audit.SeriesVerdict, o audit.SeriesOptions) (advice string) {
 	others := slices.DeleteFunc(slices.Clone(v.Findings), func(f audit.Finding) bool { return f.IsAfterEnd() || f.StandsIn() })
 	say := func(sentence string, codes ...record.Code) {
 		if slices.ContainsFunc(others, func(f audit.Finding) bool { return slices.Contains(codes, f.Code) }) {
@@ -90,8 +90,12 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)
 	say("The receipts of the links are in the file with the ending .links beside the receipt files, and a node has them too. Only record --follow makes links, and logs of earlier releases have none.",
 		audit.CodeStartUnproved, audit.CodeEndUnproved)
-	say("If the recorder still runs, try again after the next blocks, or require a period that has ended with --until.",
-		record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
+	ifUnfinished := "If the recorder still runs, try again after the next blocks, or require a period that has ended with --until."
+	if v.Result == record.NotProved && hasLedgerEnded(ctx, o.Client) {
+		ifUnfinished = "The ledger has ended, so no further receipt will come. Audit the copies that lp2pnode receipt trim makes, " +
+			"and check the later lines in the next ledger."
+	}
+	say(ifUnfinished, record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
 	say("Look at each file that is named, and leave out those of other programs with --exclude.", audit.CodeOtherFile)
 	say("Ask for all receipt files of the series, also those before and after the period.", audit.CodeLateLinesUnchecked)
 	say("Look for an earlier series with lp2pnode history NAME.", audit.CodeBegunInPeriod)

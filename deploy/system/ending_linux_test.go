@@ -190,6 +190,9 @@ func TestSuccessionAsWritten(t *testing.T) {
 
 	s.keepArchive()
 	north.says(s.command("^lp2pnode verify"), 0, "^VALID: report.pdf was on record in the earlier ledger union ")
+	s.values["receipt ID"] = "receipt " + north.field("lp2pnode verify report.json --genesis union.json --api off", "transaction")
+	north.output(s.command("^lp2pnode receipt"))
+	north.says(s.command("--trust"), 0, "^VALID: report.pdf ")
 	s.checkGateway(events)
 	s.auditLog(onlyInOld, events)
 	const archive = " --genesis union.json --data-dir ~/union-archive --current"
@@ -281,11 +284,19 @@ func (s *succession) foundSuccessor() {
 		p.output(s.command("chain use"))
 		p.says("lp2pnode status", 0, `(?m)^chain +union-2027$`)
 	}
+	for _, p := range s.next[:2] { // One has run found, and the other join.
+		p.says("lp2pnode find report.pdf", 1, "if you mean the earlier ledger union, pass --data-dir ")
+	}
 	s.next[0].output("cp " + defaultData + "-union-2027/genesis.json union-2027.json")
 }
 
 func (s *succession) moveWriters() {
 	north := s.next[0]
+	address := north.field("lp2pnode key new clerk --no-passphrase --data-dir "+defaultData, "address")
+	s.values["KEY"] = "clerk"
+	north.output(s.command("key import") + " --no-passphrase")
+	north.says("lp2pnode key show clerk --data-dir "+defaultData+"-union-2027", 0, address)
+	s.values["KEY"] = "default"
 	s.second = s.follower.otherTerminal()
 	for _, writer := range []*party{s.gateway, s.second} {
 		s.values["LINE"] = writer.field(s.command("writer request"), "line")
@@ -304,6 +315,10 @@ func (s *succession) moveWriters() {
 // vote ends the old ledger while its follower still records. The fourth operator comes too late, and learns the result.
 func (s *succession) vote() {
 	end := s.command("chain end")
+	s.old[0].says(end, 0, "validator withdraw --data-dir ")
+	s.old[0].says("lp2pnode doctor --data-dir "+defaultData, 1, "take your vote back with lp2pnode validator withdraw --data-dir /")
+	s.old[0].says("lp2pnode validator withdraw", 0, "no open vote on the ledger union-2027.*pass --data-dir .* for chain union")
+	s.old[0].says(s.command("validator withdraw"), 0, "You have withdrawn your vote to end the ledger")
 	for _, p := range s.old[:2] {
 		p.says(end, 0, "(?s)Nobody can withdraw.*works as before")
 	}
@@ -326,6 +341,9 @@ func (s *succession) vote() {
 // keepArchive leaves one node of the old ledger, which north has restored under a new key.
 func (s *succession) keepArchive() {
 	north := s.old[0]
+	for _, p := range s.old {
+		p.says(s.command("^lp2pnode status"), 0, "(?m)^ended ")
+	}
 	north.output(s.command("^lp2pnode backup"))
 	for _, p := range s.old {
 		p.interrupt()

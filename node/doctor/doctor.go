@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -98,6 +99,7 @@ type checker struct {
 	rules   *chain.Rules
 	running bool            // a node uses the data directory
 	isLocal bool            // that node holds the directory's lock, and was not merely found at the API's address
+	isFree  bool            // the directory has a chain, and no process holds its lock
 	status  *client.Status  // of the node that runs; nil if it does not answer
 	api     *client.Client  // of that node
 	offsets []time.Duration // of the clocks of other nodes
@@ -202,6 +204,8 @@ func (c *checker) checkNode(parent context.Context) []Result {
 		return []Result{ok("no node runs here")}
 	case status.Genesis != c.rules.Genesis().Hash:
 		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", api.Redacted(), status.ChainID, status.Genesis)}
+	case c.isFree && status.DataDir != "" && !userdir.Same(status.DataDir, c.cfg.Node.DataDir):
+		return []Result{ok("no node uses %s; the one at %s uses %s", c.cfg.Node.DataDir, api.Redacted(), status.DataDir)}
 	}
 	c.running, c.status, c.api = true, status, api
 	c.readGroup(ctx)
@@ -351,6 +355,7 @@ func (c *checker) holder() store.LockHolder {
 	lock, err := store.LockDir(dir, c.fs)
 	if err == nil {
 		_ = lock.Close() // nothing was written
+		c.isFree = true
 		return store.LockHolder{}
 	}
 	var taken *store.LockedError

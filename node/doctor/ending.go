@@ -7,6 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -64,11 +65,21 @@ func (c *checker) checkVotesToEnd(ctx context.Context) (results []Result) {
 			continue
 		}
 		seen = append(seen, p.Ballot)
-		fix := "unless the ledger should end now, ask those validators' operators to run lp2pnode validator withdraw"
+		fix := "unless the ledger should end now, ask those validators' operators to run lp2pnode validator withdraw " +
+			"with the --data-dir of this ledger"
 		if ballot.HasCast(v, chain.Address(c.status.PeerID), p.Ballot) {
-			fix = "unless the ledger should end now, take your vote back with lp2pnode validator withdraw"
+			fix = "unless the ledger should end now, take your vote back with lp2pnode validator withdraw --data-dir " + c.nodeDirArgument()
 		}
 		results = append(results, problem(fix, "a vote to end the ledger is open, and never expires: %s", job.Count(p.Ballot, v, nil)))
 	}
 	return results
+}
+
+// nodeDirArgument returns the running node's directory for a suggested command, or a placeholder if the node does not
+// report it. Without that argument, the command may reach the successor instead.
+func (c *checker) nodeDirArgument() string {
+	if c.status.DataDir == "" {
+		return "DIR"
+	}
+	return input.Quote(c.status.DataDir)
 }

@@ -3,6 +3,7 @@ package endingtest
 import (
 	"bytes"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -46,14 +47,21 @@ func TestExportOfAPermissionedLedgerStartsUnderAnotherKey(t *testing.T) {
 	cfg.DataDir = t.TempDir()
 	cfg.NodeSigner = nil
 	cfg.MembersOnly = false
-	d, err := node.OpenDirectory(cfg, node.Create)
-	if err != nil {
-		t.Fatal(err)
+	importWith := func(opts ledger.ImportOptions) {
+		d, err := node.OpenDirectory(cfg, node.Create)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = d.Import(t.Context(), bytes.NewReader(blocks.Bytes()), opts)
+		if err := errors.Join(err, d.Close()); err != nil {
+			t.Fatal(err)
+		}
 	}
-	_, err = d.Import(t.Context(), &blocks, ledger.ImportOptions{Finality: &finality})
-	if err := errors.Join(err, d.Close()); err != nil {
-		t.Fatal(err)
+	importWith(ledger.ImportOptions{})
+	if _, err := node.Open(cfg); err == nil || !strings.Contains(err.Error(), "import it again with its .finality file") {
+		t.Fatalf("want an error that names the missing certificates, got %v", err)
 	}
+	importWith(ledger.ImportOptions{Finality: &finality})
 	heir := nodetest.Start(t, cfg)
 	if got := ending.LastBlock(heir.Ledger()); got == nil || *got != last || !node.Healthy(heir.Checks()) {
 		t.Errorf("want a healthy node with the last block %+v, got %+v and %+v", last, got, heir.Checks())
