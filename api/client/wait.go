@@ -147,7 +147,8 @@ func pauseOf(err error) time.Duration {
 // calls progress, if not nil, when the status may have changed. It returns a *DroppedError if the
 // transaction was replaced or has left the pool. It also waits for a transaction that the node
 // does not know yet. Once the node or its proxy has answered, the node may be away until ctx ends.
-// If the ledger has ended short of the goal, the error has [CodeLedgerEnded].
+// If the ledger has ended short of the goal, the error has [CodeLedgerEnded], unless it is a *DroppedError
+// because the end has emptied the pool.
 func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint64, progress func(*TxStatus)) (last *TxStatus, err error) {
 	w := wait{client: c, report: func(error) bool { return false }}
 	w.step = func(ctx context.Context) (bool, error) {
