@@ -186,13 +186,16 @@ export function explainItems(report) {
   const c = report.items;
   if (!c || report.isRefuted()) return [];
   const running = c.unproved > 0 || c.log.cutLine > 0 || report.has("log_grown");
+  const hasEnded = Boolean(report.facts.ended);
   return [
     c.erased > 0 && `The receipt file has ${plural(c.erased, "erased item")}, of which it proves nothing. `
       + "Everybody who had the file can have erased them.",
     c.erased > 0 && c.format === ARCHIVE && report.has("differs") && "A file whose item is erased counts as new.",
     c.erasedLines.length > 0 && "An erased line keeps its place in the log, and may have any text.",
     c.files !== null && LINKS_UNSEEN,
-    running && "If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.",
+    running && hasEnded
+      && "The ledger has ended, so no further receipt will come. To copy the part that is proved, run lp2pnode receipt trim.",
+    running && !hasEnded && "If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.",
     c.format === LOG && report.provesContent() && "The date is that of the last batch. The receipt file cannot show whether the log went on after it.",
     c.unproved > 0 && report.isProved() && report.v?.organisation
       && "If its key is revoked, no further receipt comes: see “A log of a revoked key” in lp2pnode help organisations.",
