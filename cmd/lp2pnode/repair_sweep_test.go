@@ -35,7 +35,7 @@ import (
 
 // routesWithoutChain are the routes whose answers do not depend on the chain, or that report the repair.
 // The sweep holds every other route of the OpenAPI document to the answer of a whole node, or to status 503.
-var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|genesis|sign-in|admin/(bans|members|peers|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
+var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|genesis|predecessors|sign-in|admin/(bans|members|peers|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
 
 // queries has the parameters that a route requires.
 var queries = map[string]string{

@@ -37,7 +37,8 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`clerk`, // TestSSHAgentSignsRecordsAndOrders
+	`--receipt 2027/`,                             // TestSuccessionAsWritten, TestAFollowerMovesToTheSuccessorWithoutLosingALine
+	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
@@ -70,6 +71,8 @@ func (r *reader) prepare(page, line string) {
 		r.prepareWitnesses(line)
 	case page == "docs/auditing.md":
 		r.prepareAuditing()
+	case page == "docs/verifying.md" && has("--predecessor"):
+		r.output("lp2pnode genesis new union-2027.json --chain-id union-2027")
 	case page == "docs/verifying.md":
 		r.prepareVerifying(line)
 	case page == "docs/faq.md" && has("mv "):

@@ -83,7 +83,7 @@ func (u *tutorial) findDirectory(p *party) string {
 
 // useLedger types the steps after the founding on north, and returns its data directory.
 func (u *tutorial) useLedger() string {
-	north, south := u.all[0], u.all[2]
+	north := u.all[0]
 	for _, p := range u.all {
 		p.sees(writerOnScreen)
 	}
@@ -98,10 +98,6 @@ func (u *tutorial) useLedger() string {
 	u.types(north, "key export admin", "wrote admin.age")
 	u.types(north, "backup ~", "has chain union")
 	u.types(north, "^curl", "")
-	u.values["HASH"] = south.field("lp2pnode status", "tip")
-	u.values["GENESIS"] = north.sees(hashOnScreen)
-	u.types(north, "record --text", "wrote link.json")
-	u.types(north, "history", "continues chain")
 	return ledger
 }
 
@@ -122,7 +118,7 @@ func (u *tutorial) requireClearChoices(ledger string) {
 	north.begin("lp2pnode --api 127.0.0.1:9671 --data-dir "+ledger, false)
 	north.sees("To see the chain")
 	north.says("lp2pnode status", 0, "^Using chain union in ")
-	north.says("lp2pnode verify link.json", 0, "(?m)^VALID")
+	north.says("lp2pnode verify union-report.json --file report.pdf", 0, "(?m)^VALID")
 	trial := newParty(u.t, "north's trial", north.dir, "HOME="+filepath.Join(north.dir, "home"))
 	trial.begin("lp2pnode --mine=false --api 127.0.0.1:9771 --listen /ip4/127.0.0.1/tcp/9770", false)
 	trial.sees("To see the chain")

@@ -132,7 +132,11 @@ func (w *witness) requirePage(codes []string, v *views) {
 	}
 	w.requireSame("the web UI", codes, setOf(v.page.Codes))
 	isWell := len(codes) == 0 && v.status.TimeWarning == ""
-	if strings.Contains(v.page.Verdict, "Nothing is wrong") != isWell {
+	calmWords := "Nothing is wrong"
+	if v.status.Ended != nil {
+		calmWords = "its records can still be checked"
+	}
+	if strings.Contains(v.page.Verdict, calmWords) != isWell {
 		w.Errorf("the web UI says %q, and the status has %q", v.page.Verdict, codes)
 	}
 }
