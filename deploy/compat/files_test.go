@@ -26,6 +26,9 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "series")); err == nil {
 		p.resumeSeries()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "ending")); err == nil {
+		p.resumeEnding()
+	}
 	for chain := range kept.Chains {
 		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {
 			flags := "--genesis " + chain + "/genesis.json --data-dir scratch/" + export

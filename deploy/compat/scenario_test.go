@@ -44,6 +44,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["flag verify --series"] {
 		parts["series"] = (*program).useSeries
 	}
+	if p.facts["command chain end"] {
+		parts["ending"] = (*program).useEnding
+	}
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()

@@ -1,0 +1,36 @@
+package compat_test
+
+import "path/filepath"
+
+// useEnding leaves a ledger that has ended, and a receipt of it. It also chooses and forgets that ledger, in a home
+// directory that the other parts do not share.
+func (p *program) useEnding() {
+	const genesis, dataDir = "--genesis ending/genesis.json", "ending/node"
+	p.env = []string{"HOME=" + filepath.Join(p.dir, "scratch", "ending")}
+	alice := p.newKey(dataDir)
+	p.run("genesis new ending/genesis.json --chain-id ending --consensus authority --interval 100ms --validator",
+		p.run("validator address --data-dir", dataDir), "--allocate", alice+"=1000")
+	n := p.start(dataDir, genesis)
+	n.ask("record", "report.txt --receipt ending/receipt.json")
+	n.ask("chain end", "ending")
+	n.ask("status")
+	n.stop()
+
+	p.json("chain use", "ending")
+	p.json("chain list")
+	p.json("chain forget", "ending")
+	p.run("genesis new ending/successor.json --chain-id successor")
+	p.keepOutput("verify", "ending/receipt.json --file report.txt --api off --genesis ending/successor.json",
+		"--predecessor ending/genesis.json")
+	p.resumeEnding()
+}
+
+// resumeEnding checks that the ledger of useEnding is still an archive.
+func (p *program) resumeEnding() {
+	n := p.start("ending/node")
+	if last, tip := n.value("/v1/status", "$.ended.hash"), n.value("/v1/status", "$.tip"); last != tip {
+		p.t.Errorf("want the ledger to have ended with its tip %s, got %q", tip, last)
+	}
+	n.ask("verify", "ending/receipt.json --file report.txt --current")
+	n.stop()
+}
