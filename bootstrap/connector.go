@@ -111,7 +111,7 @@ type Connector struct {
 
 // New reads the peer book. It does not dial.
 func New(h host.Host, cfg Config) (*Connector, error) {
-	wiring.Of(&cfg) // It is made now, before the dials read it concurrently.
+	wiring.Of(&cfg.wired) // It is made now, before the dials read it concurrently.
 	switch {
 	case h == nil, cfg.Network == nil:
 		return nil, errors.New("bootstrap: a host and a network are needed")

@@ -161,7 +161,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{}, branchTurns: newBranchTurns(),
 		unsigned: sigbatch.Unsigned(cfg.Rules),
 	}
-	wiring.Of(n).FetchHashes = n.fetchHashes
+	wiring.Of(&n.wired).FetchHashes = n.fetchHashes
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
 	n.outdated.n = n
 	n.poolIDs = &cachedIDs{Pool: pool, ledger: l}

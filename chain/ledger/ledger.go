@@ -98,7 +98,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}
 	l.finality = &Finality{ledger: l, turns: newCache[chain.Hash, turns](keptStates)}
-	wiring.Of(l.Finality()).WouldEnd = l.finality.wouldEnd
+	wiring.Of(&l.finality.wired).WouldEnd = l.finality.wouldEnd
 	if cfg.Pool.MaxPerSender == 0 {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}

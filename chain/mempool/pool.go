@@ -127,7 +127,7 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
-	wiring.Of(p).DropAll = p.dropAll
+	wiring.Of(&p.wired).DropAll = p.dropAll
 	return p
 }
 

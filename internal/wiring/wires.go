@@ -7,7 +7,7 @@ package wiring
 //	type wired = wiring.Wires[wires]
 //	type Store struct{ wired }
 //
-// Its constructor sets wiring.Of(s).Scrubbed, and the node calls wiring.Of(s).Scrubbed(). A callback in a Config
+// Its constructor sets wiring.Of(&s.wired).Scrubbed, and the node calls wiring.Of(s).Scrubbed(). A callback in a Config
 // works the same way, with the roles exchanged.
 type Wires[T any] struct{ wires *T }
 
