@@ -103,7 +103,7 @@ func TestVersionsAreFoundReplacedAndWithdrawn(t *testing.T) {
 	d.mine(6)
 	d.want("withdraw café", exitSuccess, "before.*nonce +2")
 	d.want("verify @r1 --file @", exitUsage, "is a directory, but .* is the receipt of one record")
-	d.want("verify @v1 --file @", exitFailure, "^NOT VALID")
+	d.want("verify @v1 --file @", exitUsage, "v1: it is not a receipt")
 	d.want("verify @r1", exitSuccess, "last record about the subject is a withdrawal")
 	d.want("history café --from default", exitSuccess, `latest +withdrawal "wrong".*withdrawn +file "v2".*replaced +file "v1"`)
 	d.want("history café --limit 3", exitSuccess, `current +file "v2".*--after 3:0`)

@@ -63,7 +63,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"a negative amount", "send default -5", "AMOUNT must be positive"},
 		{"no passphrase", "key new", "or pass --no-passphrase"},
 		{"a missing argument", "backup", "DIR is missing; see lp2pnode backup --help"},
-		{"the file instead of its receipt", "verify report.pdf", "Pass the file that lp2pnode record --receipt wrote"},
+		{"the file instead of its receipt", "verify report.pdf", "pass the file that lp2pnode record --receipt wrote"},
 		{"the receipt of another file", "verify receipt.json --file other.pdf", "may be valid for another file"},
 	} {
 		t.Run(m.what, func(t *testing.T) { requireCure(t, m.typed, m.cure) })
@@ -148,7 +148,7 @@ func requireCure(t *testing.T, typed, cure string) {
 	if code == exitSuccess {
 		t.Fatalf("lp2pnode %s succeeds: %s", typed, stdout)
 	}
-	if strings.HasPrefix(typed, "verify") {
+	if strings.HasPrefix(typed, "verify") && code == exitFailure {
 		if !strings.Contains(stdout, cure) {
 			t.Errorf("lp2pnode %s: want %q in the verdict, got\n%s%s", typed, cure, stdout, stderr)
 		}

@@ -104,7 +104,7 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "verify @old --current --json", exitFailure, `"result": "NOT VALID".*"continued": "`},
 		{nil, "verify @l --current", exitSuccess, "^VALID.*status of a log is that of its last batch"},
 		{nil, "withdraw ID", exitFailure, "a log that goes on in .* its last batch"},
-		{nil, "verify -", exitFailure, "- is not a receipt"},
+		{nil, "verify -", exitUsage, "standard input: it is not a receipt"},
 		{nil, "receipt extract @l 5", exitUsage, "its last line has the number 4"},
 	} {
 		if row.before != nil {

@@ -167,6 +167,7 @@ func TestASlipInTheOrderOfArgumentsIsNoVerdict(t *testing.T) {
 		advice := fmt.Sprintf("^lp2pnode: [^\n]*%s is the receipt, so it comes first[^\n]*\n$", receipt[1:])
 		d.want("verify "+document+" "+receipt, exitUsage, advice)
 		d.want("verify "+document+" --file "+receipt, exitUsage, advice)
+		d.want("verify "+document, exitUsage, "^lp2pnode: [^\n]*\n$")
 		d.want("verify "+receipt+" "+document, exitUsage, "did you mean --file")
 	}
 	d.want("verify @minutes.json --file @outer.json", exitUsage, "outer.json is the receipt")
@@ -178,7 +179,7 @@ func TestASlipInTheOrderOfArgumentsIsNoVerdict(t *testing.T) {
 	}
 	d.want("verify @app.log --series --file @app.jsonl", exitUsage, "app.jsonl is the receipt")
 	d.want("verify - --file @minutes.json", exitUsage, "minutes.json is the receipt")
-	d.want("verify @union.json --file @minutes.txt", exitFailure, "union.json is not a receipt")
+	d.want("verify @union.json --file @minutes.txt", exitUsage, "union.json: it is not a receipt")
 
 	d.want("verify @minutes.json --file @item.json", exitFailure, "^NOT VALID")
 	whole, _ := os.ReadFile(d.path("minutes.json")) // The commands above have read it.

@@ -18,7 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// NOT VALID is an accusation, so a receipt and a document in the wrong order must end as a mistake of usage.
+// NOT VALID is an accusation, so a document in the place of the receipt must end as a mistake of usage.
 
 // verifyArgs refuses a second argument, and says which of the two belongs after --file.
 func verifyArgs(cmd *cobra.Command, args []string) error {
@@ -99,10 +99,17 @@ func (g *givenReceipt) findSlip(ctx context.Context, o job.VerifyOptions, found 
 	if o.Content == nil && isReceiptFile(o.Path) && (isDocument || g.fitsIfSwapped(ctx, o, found)) {
 		return swappedError(o.Path, g.path)
 	}
-	if found == nil || isDocument { // Without a receipt among the arguments, the first may be one that is destroyed.
+	if found == nil {
 		return nil
 	}
-	return findTrustedGenesis(o.Options, found)
+	if !isDocument {
+		return findTrustedGenesis(o.Options, found)
+	}
+	name := g.path
+	if g.stdin != nil {
+		name = "standard input"
+	}
+	return usagef("cannot check %s: it is not a receipt, so pass the file that lp2pnode record --receipt wrote, and the document with --file", name)
 }
 
 // fitsIfSwapped covers a document that looks like a receipt, or is one. The swapped pair may lack a trust anchor.
