@@ -76,6 +76,10 @@ func (p *knownPeer) wantedAs() string {
 // the limits for strangers do not apply to them.
 func (p *knownPeer) required() bool { return p.configured || p.validator }
 
+// isAbsent reports whether a peer is not connected. One that rejects this node stays absent during each further
+// attempt, or else the reason would vanish from the reports until that connection is closed too.
+func (p *knownPeer) isAbsent() bool { return p.connected.IsZero() || p.rejects() }
+
 // updateWanted decides which peers the node wants, when it is connected to so many.
 func (c *Connector) updateWanted(connected int, now time.Time) {
 	c.updateValidators()
@@ -85,7 +89,7 @@ func (c *Connector) updateWanted(connected int, now time.Time) {
 		if now.Sub(p.announced) > announcedFor {
 			p.announced = time.Time{}
 		}
-		if connected < maxOutbound && p.isRemembered() && p.wantedAs() == "" && p.connected.IsZero() {
+		if connected < maxOutbound && p.isRemembered() && p.wantedAs() == "" && p.isAbsent() {
 			absent = append(absent, p)
 		}
 	}
@@ -117,7 +121,7 @@ func (c *Connector) publishMissing() {
 		}
 	}
 	for _, p := range c.book.peers {
-		if p.wantedAs() == "" || !p.connected.IsZero() {
+		if p.wantedAs() == "" || !p.isAbsent() {
 			continue
 		}
 		if m := c.describeMissing(p); m.Error != "" {
