@@ -133,23 +133,14 @@ func mayHaveLine(f listed) bool {
 func (w *follower) awaitRecorded(ctx context.Context, f *batchfile.File) (*batchfile.Source, error) {
 	c, recorded := w.catalog, f.Snapshot().Items
 	for searched := false; ; {
-		var log *batchfile.Source
-		var failed error
-		err := c.scan(ctx)
-		if err == nil && !c.unsettled {
-			log, err = c.find(int64(min(recorded, markBytes))*2, func(log *batchfile.Source) (n int64) {
-				n, err := recordedBytes(ctx, f.Reader(ctx), recorded, log)
-				failed = errors.Join(failed, err)
-				return n
-			})
-		}
+		log, err := c.findRecorded(ctx, f, recorded)
 		switch {
 		case log != nil:
 			return log, nil
 		case errors.Is(err, errMoved) || err == nil && c.unsettled:
 			searched = false
-		case err != nil || failed != nil:
-			return nil, batchfile.CauseOr(ctx, errors.Join(err, failed))
+		case err != nil:
+			return nil, batchfile.CauseOr(ctx, err)
 		case searched && c.hasLater():
 			return nil, errLost
 		default:
@@ -159,6 +150,50 @@ func (w *follower) awaitRecorded(ctx context.Context, f *batchfile.File) (*batch
 			return nil, err
 		}
 	}
+}
+
+// findRecorded searches once for the file that begins with the recorded lines of a receipt file.
+func (c *catalog) findRecorded(ctx context.Context, receiptFile io.ReaderAt, recorded uint64) (*batchfile.Source, error) {
+	if err := c.scan(ctx); err != nil || c.unsettled {
+		return nil, err
+	}
+	var failed error
+	log, err := c.find(int64(min(recorded, markBytes))*2, func(log *batchfile.Source) int64 {
+		n, err := recordedBytes(ctx, batchfile.FromStart(ctx, receiptFile), recorded, log)
+		failed = errors.Join(failed, err)
+		return n
+	})
+	if log != nil {
+		return log, nil
+	}
+	return nil, errors.Join(err, failed)
+}
+
+// nameUnproved adds the file of the present log to the refusal of an ended ledger. The path is empty
+// if lines were waiting from an earlier run, and were refused before their file was found.
+func (w *follower) nameUnproved(ctx context.Context, path string, refusal error) error {
+	if path == "" {
+		path = w.pathOfRecorded(ctx)
+	}
+	if path == "" {
+		return refusal
+	}
+	return fmt.Errorf("the first lines without a receipt are in %s: %w", path, refusal)
+}
+
+// pathOfRecorded returns the file that begins with the lines of the closed receipt file, or "".
+func (w *follower) pathOfRecorded(ctx context.Context) string {
+	receiptFile, err := os.Open(w.receiptFile)
+	if err != nil {
+		return ""
+	}
+	defer receiptFile.Close()
+	log, _ := w.catalog.findRecorded(ctx, receiptFile, w.result.Items) // the refusal says more
+	if log == nil {
+		return ""
+	}
+	defer log.Close()
+	return log.Name()
 }
 
 // recordedBytes returns about how many bytes the first lines of a receipt file have, or 0 if a log does

@@ -159,8 +159,8 @@ func (w *follower) recordOne(ctx context.Context) error {
 	w.warnOfWiderAccess()
 	t := &tail{catalog: w.catalog, look: w.look, text: newDigester()}
 	lost, err := w.copyLog(ctx, b, t, next)
-	if client.CodeOf(err) == client.CodeLedgerEnded && t.path != "" {
-		return fmt.Errorf("the first lines without a receipt are in %s: %w", t.path, err)
+	if client.CodeOf(err) == client.CodeLedgerEnded {
+		return w.nameUnproved(ctx, t.path, err)
 	}
 	if err != nil {
 		return err
