@@ -1,12 +1,8 @@
 package compat_test
 
-import "path/filepath"
-
-// useEnding leaves a ledger that has ended, and a receipt of it. It also chooses and forgets that ledger, in a home
-// directory that the other parts do not share.
+// useEnding leaves a ledger that has ended, and a receipt of it.
 func (p *program) useEnding() {
 	const genesis, dataDir = "--genesis ending/genesis.json", "ending/node"
-	p.env = []string{"HOME=" + filepath.Join(p.dir, "scratch", "ending")}
 	alice := p.newKey(dataDir)
 	p.run("genesis new ending/genesis.json --chain-id ending --consensus authority --interval 100ms --validator",
 		p.run("validator address --data-dir", dataDir), "--allocate", alice+"=1000")
@@ -16,9 +12,6 @@ func (p *program) useEnding() {
 	n.ask("status")
 	n.stop()
 
-	p.json("chain use", "ending")
-	p.json("chain list")
-	p.json("chain forget", "ending")
 	p.run("genesis new ending/successor.json --chain-id successor")
 	p.keepOutput("verify", "ending/receipt.json --file report.txt --api off --genesis ending/successor.json",
 		"--predecessor ending/genesis.json")

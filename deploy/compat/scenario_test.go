@@ -47,6 +47,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command chain end"] {
 		parts["ending"] = (*program).useEnding
 	}
+	if p.facts["command chain use"] {
+		parts["choice"] = (*program).useChoice
+	}
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
