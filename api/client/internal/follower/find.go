@@ -137,7 +137,7 @@ func (w *follower) awaitRecorded(ctx context.Context, f *batchfile.File) (*batch
 		switch {
 		case log != nil:
 			return log, nil
-		case errors.Is(err, errMoved) || err == nil && c.unsettled:
+		case c.isChanging(err):
 			searched = false
 		case err != nil:
 			return nil, batchfile.CauseOr(ctx, err)
@@ -169,31 +169,9 @@ func (c *catalog) findRecorded(ctx context.Context, receiptFile io.ReaderAt, rec
 	return nil, errors.Join(err, failed)
 }
 
-// nameUnproved adds the file of the present log to the refusal of an ended ledger. The path is empty
-// if lines were waiting from an earlier run, and were refused before their file was found.
-func (w *follower) nameUnproved(ctx context.Context, path string, refusal error) error {
-	if path == "" {
-		path = w.pathOfRecorded(ctx)
-	}
-	if path == "" {
-		return refusal
-	}
-	return fmt.Errorf("the first lines without a receipt are in %s: %w", path, refusal)
-}
-
-// pathOfRecorded returns the file that begins with the lines of the closed receipt file, or "".
-func (w *follower) pathOfRecorded(ctx context.Context) string {
-	receiptFile, err := os.Open(w.receiptFile)
-	if err != nil {
-		return ""
-	}
-	defer receiptFile.Close()
-	log, _ := w.catalog.findRecorded(ctx, receiptFile, w.result.Items) // the refusal says more
-	if log == nil {
-		return ""
-	}
-	defer log.Close()
-	return log.Name()
+// isChanging reports whether a search that has found nothing, and has returned err, met a rotation under way.
+func (c *catalog) isChanging(err error) bool {
+	return errors.Is(err, errMoved) || err == nil && c.unsettled
 }
 
 // recordedBytes returns about how many bytes the first lines of a receipt file have, or 0 if a log does

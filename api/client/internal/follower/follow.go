@@ -159,11 +159,8 @@ func (w *follower) recordOne(ctx context.Context) error {
 	w.warnOfWiderAccess()
 	t := &tail{catalog: w.catalog, look: w.look, text: newDigester()}
 	lost, err := w.copyLog(ctx, b, t, next)
-	if client.CodeOf(err) == client.CodeLedgerEnded {
-		return w.nameUnproved(ctx, t.path, err)
-	}
 	if err != nil {
-		return err
+		return w.withFirstUnproved(ctx, err, t.path)
 	} else if w.result.Items == 0 {
 		w.warn(fmt.Errorf("%s was changed or removed before it could be recorded, so the next log begins as restarted", t.path))
 		w.catalog.release()

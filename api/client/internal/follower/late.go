@@ -104,7 +104,7 @@ func (w *follower) endLate(ctx context.Context) error {
 	late, e := w.late, w.late.entry
 	w.late = nil
 	if ctx.Err() != nil || isFull(late.err) || batchfile.EndsRecording(late.err) {
-		return batchfile.CauseOr(ctx, late.err)
+		return batchfile.CauseOr(ctx, withFile(late.err, e.Path))
 	}
 	w.present.MarkLate(w.series.current().lateMark())
 	precedes := w.series.current().Ended != nil && e == w.catalog.lastRecorded()
