@@ -10,6 +10,7 @@ func (p *program) useEnding() {
 	n.ask("record", "report.txt --receipt ending/receipt.json")
 	n.ask("chain end", "ending")
 	n.ask("status")
+	n.publishCheckpoint("ending")
 	n.stop()
 
 	p.run("genesis new ending/successor.json --chain-id successor")

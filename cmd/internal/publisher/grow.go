@@ -28,7 +28,8 @@ func CheckChain(ctx context.Context, node *client.Client) (*client.Status, error
 	return status, err
 }
 
-// grow publishes the blocks below the final one. It returns nil if there is no new checkpoint.
+// grow publishes the blocks below the final one, and that one too if the ledger has ended with it. It returns nil
+// if there is no new checkpoint.
 func (p *Publisher) grow(ctx context.Context, current *checkpoint.Checkpoint, report *Report) (*checkpoint.Checkpoint, error) {
 	status, err := CheckChain(ctx, p.cfg.Node)
 	if err != nil {
@@ -47,16 +48,23 @@ func (p *Publisher) grow(ctx context.Context, current *checkpoint.Checkpoint, re
 	if err != nil {
 		return nil, err
 	}
-	if last.Height < status.Final.Height {
+	isFinal := last.Height == status.Final.Height
+	waits := !isFinal || status.Ended != nil && p.isAhead(last)
+	if waits {
 		report.Ahead = time.UnixMilli(int64(last.Timestamp)).UTC()
 	}
+	endsLedger := status.Ended != nil && !waits
 	switch {
-	case log.Size() == published:
+	case log.Size() == published && !endsLedger:
 		return nil, nil
-	case last.HistoryRoot != log.Root() || last.Height == status.Final.Height && last.Hash != status.Final.Hash:
+	case last.HistoryRoot != log.Root() || isFinal && last.Hash != status.Final.Hash:
 		return nil, fmt.Errorf("the blocks of the node at %s do not lead to its final block %d, so nothing was published", p.cfg.Node.Redacted(), status.Final.Height)
+	case endsLedger: // No later block will have it in its history.
+		if err := log.Add(last.Hash); err != nil {
+			return nil, err
+		}
 	}
-	raw, err := note.Sign(&note.Note{Text: checkpoint.Text(p.cfg.Origin, log.Size(), last.HistoryRoot)}, p.key.signer)
+	raw, err := note.Sign(&note.Note{Text: checkpoint.Text(p.cfg.Origin, log.Size(), log.Root())}, p.key.signer)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +81,7 @@ func (p *Publisher) grow(ctx context.Context, current *checkpoint.Checkpoint, re
 // addBlocks adds blocks up to the final one, or to one that is ahead of the clock, and returns that
 // header. A recovery may give up blocks from the future, but no witness would forget them.
 func (p *Publisher) addBlocks(ctx context.Context, log *tiles.Appender, current *checkpoint.Checkpoint, status *client.Status) (*chain.Header, error) {
-	now, final := p.cfg.Now().UnixMilli(), status.Final.Height
+	final := status.Final.Height
 	for {
 		headers, err := p.cfg.Node.Headers(ctx, log.Size(), int(min(headersPerPage, final+1-log.Size())))
 		if err != nil {
@@ -86,7 +94,7 @@ func (p *Publisher) addBlocks(ctx context.Context, log *tiles.Appender, current 
 			if current != nil && h.Height == current.Size && h.HistoryRoot != current.Root {
 				return nil, p.diverged(ctx, current, status)
 			}
-			if h.Height == final || int64(h.Timestamp) > now {
+			if h.Height == final || p.isAhead(h) {
 				return h, nil
 			}
 			if err := log.Add(h.Hash); err != nil {
@@ -94,6 +102,10 @@ func (p *Publisher) addBlocks(ctx context.Context, log *tiles.Appender, current 
 			}
 		}
 	}
+}
+
+func (p *Publisher) isAhead(h *chain.Header) bool {
+	return int64(h.Timestamp) > p.cfg.Now().UnixMilli()
 }
 
 // checkBehind tells a node that only catches up from one that has left the published history.

@@ -50,7 +50,7 @@ type Report struct {
 	Origin    string          `json:"origin"`
 	Key       string          `json:"key"`                     // of the log, as witnesses and policies take it
 	Size      uint64          `json:"size"`                    // the checkpoint has the blocks below this height; 0 if there is none
-	Root      chain.Hash      `json:"root,omitzero"`           // the history_root of the block at that height
+	Root      chain.Hash      `json:"root,omitzero"`           // of those blocks, which is the history_root of the next one
 	Ahead     time.Time       `json:"ahead_of_clock,omitzero"` // the time of that block, if it is final and waits for the clock
 	Quorum    bool            `json:"quorum"`                  // the cosignatures meet the policy
 	Witnesses []WitnessReport `json:"witnesses"`

@@ -100,6 +100,7 @@ type Node struct {
 	mu     sync.Mutex
 	blocks []block // guarded by mu
 	tree   merkle.Frontier
+	end    *client.LastBlock
 }
 
 type block struct {
@@ -136,6 +137,14 @@ func (n *Node) grow(height, branch uint64) {
 	}
 }
 
+// End ends the ledger with its newest block. If it grows nevertheless, that stands for a recovery.
+func (n *Node) End() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	last := n.header(uint64(len(n.blocks) - 1))
+	n.end = &client.LastBlock{Height: last.Height, Hash: last.Hash}
+}
+
 // Replace replaces the blocks from one height on by those of a branch, up to another height. The
 // first branch has the number 0.
 func (n *Node) Replace(from, height, branch uint64) {
@@ -170,7 +179,11 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	last := uint64(len(n.blocks) - 1)
 	if r.URL.Path == "/v1/status" {
-		_ = json.NewEncoder(w).Encode(client.Status{ChainID: "test", Genesis: n.blocks[0].hash, Height: last, Final: new(n.header(last).Cursor())})
+		status := client.Status{ChainID: "test", Genesis: n.blocks[0].hash, Height: last, Final: new(n.header(last).Cursor())}
+		if n.end != nil && n.end.Height == last {
+			status.Ended = n.end
+		}
+		_ = json.NewEncoder(w).Encode(status)
 		return
 	}
 	from, _ := strconv.ParseUint(r.FormValue("from"), 10, 64)
