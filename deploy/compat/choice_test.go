@@ -1,8 +1,10 @@
 package compat_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,14 +21,14 @@ const (
 
 // enterChoiceHome uses a home directory that the other parts do not share, with a chain beside the default directory.
 func (p *program) enterChoiceHome() {
-	p.env = []string{"HOME=" + filepath.Join(p.dir, choiceHome)}
+	p.env = []string{"HOME=" + filepath.Join(p.resolvedDir(), choiceHome)}
 	p.write(besideDir+"/genesis.json", readFile(p.t, p.dir, "choice/old.json"))
 	p.run("validator address --data-dir", besideDir) // only a directory with a node key counts
 }
 
 // startWithoutMiner also suits the chains that need empty blocks, such as the built-in one.
 func (p *program) startWithoutMiner(dataDir, flags string) *process {
-	return p.start(dataDir, "--mine=false --mine-empty", flags)
+	return p.start(dataDir, "--mine=false --mine-empty --reach=false", flags)
 }
 
 // useChoice leaves a choice of one chain that forgets another, and a trial that stands in for the chain of a silent peer.
@@ -39,7 +41,7 @@ func (p *program) useChoice() {
 	p.json("chain use", "chosen")
 	p.json("chain list")
 	p.json("chain forget", "old")
-	p.write(keptChoice, strings.ReplaceAll(readFile(p.t, p.dir, choiceFile), p.dir, frozenDir))
+	p.write(keptChoice, strings.ReplaceAll(readFile(p.t, p.dir, choiceFile), p.resolvedDir(), frozenDir))
 
 	silent, port := listen(p.t)
 	defer silent.Close()
@@ -51,9 +53,16 @@ func (p *program) useChoice() {
 // resumeChoice checks that the choice of useChoice still holds, and that its trial still gives way to another chain.
 func (p *program) resumeChoice() {
 	p.enterChoiceHome()
-	p.write(choiceFile, strings.ReplaceAll(readFile(p.t, p.dir, keptChoice), frozenDir, p.dir))
+	p.write(choiceFile, strings.ReplaceAll(readFile(p.t, p.dir, keptChoice), frozenDir, p.resolvedDir()))
 	list := p.json("chain list")
-	if list["$[0].chain_id"] != "chosen" || list["$[0].chosen"] != "true" || list["$[1].chain_id"] != "" {
+	var own []string // Root also sees the services of the machine.
+	for i := 0; list[fmt.Sprintf("$[%d].data_dir", i)] != ""; i++ {
+		field := func(name string) string { return list[fmt.Sprintf("$[%d].%s", i, name)] }
+		if strings.HasPrefix(field("data_dir"), p.resolvedDir()) {
+			own = append(own, field("chain_id")+" "+field("chosen"))
+		}
+	}
+	if !slices.Equal(own, []string{"chosen true"}) {
 		p.t.Errorf("want only the chosen chain, got %v", list)
 	}
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
@@ -54,7 +53,7 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 func TestAReleasedVerifierAcceptsASeriesWithLateLines(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	old := releasedProgram(t, releases.Newest())
+	old := builtRelease(t, "c6288a6")
 	f := newFollowed(startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), "lp2pnode")
 	f.start()
 	f.days(1, 2)

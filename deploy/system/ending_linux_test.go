@@ -285,6 +285,7 @@ func (s *succession) foundSuccessor() {
 		p.says("lp2pnode status", 0, `(?m)^chain +union-2027$`)
 	}
 	for _, p := range s.next[:2] { // One has run found, and the other join.
+		p.until("lp2pnode find report.pdf; echo status $?", "status 1") // A node denies nothing before it has heard from a quorum.
 		p.says("lp2pnode find report.pdf", 1, "if you mean the earlier ledger union, pass --data-dir ")
 	}
 	s.next[0].output("cp " + defaultData + "-union-2027/genesis.json union-2027.json")

@@ -55,7 +55,10 @@ func (p *party) upgrade() {
 }
 
 func endBesideRelease(t *testing.T, release string) {
-	old := releasedProgram(t, release)
+	if release != lastWithoutEnd {
+		tier.Need(t, tier.Long)
+	}
+	old := builtRelease(t, release)
 	all := foundWith(t, old, old, old, old)
 	north, west, upgraded := all[0], all[3], all[:3]
 	if release == lastWithoutEnd {

@@ -111,7 +111,7 @@ const lastWithoutPace = "c6288a6"
 func TestPacedValidatorsShareALedgerWithAnEarlierRelease(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	old := releasedProgram(t, lastWithoutPace)
+	old := builtRelease(t, lastWithoutPace)
 	c := consortiumOf(t, "lp2pnode", 0)
 	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 1020, records: 1, every: 2 * time.Millisecond})
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}

@@ -32,6 +32,12 @@ var releaseBuilds sync.Map
 func releasedProgram(t *testing.T, commit string) string {
 	t.Helper()
 	releases.Need(t, commit)
+	return builtRelease(t, commit)
+}
+
+// builtRelease is releasedProgram for a test that every change has to pass, however many releases follow.
+func builtRelease(t *testing.T, commit string) string {
+	t.Helper()
 	path := filepath.Join(filepath.Dir(os.Getenv(builtMark)), commit, "lp2pnode")
 	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(exec.Command("../compat/build.sh", commit, path).CombinedOutput))
 	out, err := build.(func() ([]byte, error))()

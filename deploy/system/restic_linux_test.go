@@ -50,7 +50,7 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 		t.Skip("restic is missing: apt-get install restic")
 	}
 	t.Parallel()
-	old := releasedProgram(t, "c6288a6")
+	old := builtRelease(t, "c6288a6")
 	c := consortiumOf(t, "lp2pnode", 0)
 	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 50, records: 20, every: time.Minute})
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
