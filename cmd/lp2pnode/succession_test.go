@@ -332,11 +332,11 @@ func TestAFollowerMovesToTheSuccessorWithoutLosingALine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	follow := func(receipts string) func(bool) (int, string) {
-		return d.inBackground("record", d.path("logs/app.log"), "--lines", "--follow", "--subject", "app", "--receipt", d.path(receipts+"/app.jsonl"))
+	follow := func(log, receipts string) func(bool) (int, string) {
+		return d.inBackground("record", d.path(log), "--lines", "--follow", "--subject", "app", "--receipt", d.path(receipts+"/app.jsonl"))
 	}
 	d.appendTo("logs/app.log", "one\n")
-	first := follow("old")
+	first := follow("logs/app.log", "old")
 	d.awaitValid("old/app.jsonl", "logs/app.log", "union.json")
 	d.want("chain end union", exitSuccess, "")
 	d.want("verify @old/app.jsonl --series --file @logs --current --until 2100 --json", exitSuccess, `"code": "ledger_ended"`)
@@ -355,12 +355,14 @@ func TestAFollowerMovesToTheSuccessorWithoutLosingALine(t *testing.T) {
 		d.appendTo("logs/app.log", rotation[1])
 	}
 	d.startLedger("union-2027", "union")
-	d.want("record @logs/app.log.2 --lines --receipt @new/app.jsonl", exitSuccess, "")
-	second := follow("new")
-	d.awaitValid("new/app.jsonl", "logs/app.log", "union-2027.json")
-	if status, out := second(true); status != exitSuccess {
-		t.Errorf("the new follower: status %d, %s", status, out)
+	for _, log := range []string{"logs/app.log.2", "logs/app.log"} {
+		next := follow(log, "new")
+		d.awaitValid("new/app.jsonl", log, "union-2027.json")
+		if status, out := next(true); status != exitSuccess {
+			t.Errorf("the new follower of %s: status %d, %s", log, status, out)
+		}
 	}
+	d.want("verify @new/app.jsonl --series --file @logs", exitSuccess, "^VALID: .* with 4 lines in logs 1 to 3")
 	dated, _ := filepath.Glob(d.path("new/app-*.jsonl")) // The pattern is well-formed.
 	if len(dated) != 2 {
 		t.Fatalf("want the receipt files of two rotated logs, got %q", dated)

@@ -295,6 +295,7 @@ func (s *succession) moveWriters() {
 	north := s.next[0]
 	address := north.field("lp2pnode key new clerk --no-passphrase --data-dir "+defaultData, "address")
 	s.values["KEY"] = "clerk"
+	s.values["NAME.json"] = "clerk.json"
 	north.output(s.command("key import") + " --no-passphrase")
 	north.says("lp2pnode key show clerk --data-dir "+defaultData+"-union-2027", 0, address)
 	s.values["KEY"] = "default"
