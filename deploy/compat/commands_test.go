@@ -17,7 +17,7 @@ var (
 
 	// sometimes matches the fields that a command prints or not, depending on the moment or the
 	// build. The OpenAPI document or an exported Go type has all of them but those of version.
-	sometimes = regexp.MustCompile(`^(peers \$\[\]\.(latency_ms|mesh|pause|(events|deeds)\[)|doctor \$\[\]\.fix|status \$\.(mining_|problems|sync_)|validator list \$\.validators\[\]\.missing|version \$\.(commit|changed|date))`)
+	sometimes = regexp.MustCompile(`^(peers \$\[\]\.(latency_ms|mesh|pause|(events|deeds)\[)|doctor \$\[\]\.fix|status \$\.(mining_|notes|problems|sync_|store\.(days_left|organisations))|validator list \$\.validators\[\]\.missing|version \$\.(commit|changed|date))`)
 )
 
 // listCommands notes the flags of a command and of all below it, as the help shows them.
