@@ -50,23 +50,27 @@ func builtRelease(t *testing.T, commit string) string {
 	return path
 }
 
-// freeAddr returns a multiaddr on which a node can listen over its restarts.
+// freeAddr returns a multiaddr on which a node can listen over its restarts. Its port is below those that the
+// system hands out, so that no listener on port 0 takes it while the node is down.
 func freeAddr(t testing.TB) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", loopback(200).String()+":0") // outgoing connections take no ports here
-	if err != nil {
-		t.Skipf("this machine has no loopback address %s: %v", loopback(200), err)
+	const first, count = 12_000, 16_000
+	start := os.Getpid() * 1009 // Two runs at once begin far apart.
+	var err error
+	for range 100 {
+		port := first + int((uint32(start)+givenPorts.Add(1))%count)
+		var ln net.Listener
+		if ln, err = net.Listen("tcp", fmt.Sprintf("%s:%d", loopback(200), port)); err == nil {
+			_ = ln.Close() // nobody has connected
+			return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), port)
+		}
 	}
-	defer ln.Close()
-	port := ln.Addr().(*net.TCPAddr).Port
-	if _, taken := givenPorts.LoadOrStore(port, true); taken {
-		return freeAddr(t)
-	}
-	return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), port)
+	t.Skipf("this machine has no loopback address %s: %v", loopback(200), err)
+	return ""
 }
 
-// givenPorts has the ports of freeAddr, on which their nodes may not listen yet.
-var givenPorts sync.Map
+// givenPorts counts the ports that freeAddr has tried.
+var givenPorts atomic.Uint32
 
 // countsAny returns the metrics above 0 whose lines match, in any release.
 func (p *process) countsAny(pattern string) []string {
