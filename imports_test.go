@@ -60,6 +60,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/certlife", "says when a chain of certificates needs to be renewed", ""},
 	{"internal/envproxy", "names the variable that has sent a failed request to a forward proxy", ""},
 	{"internal/wsproxy", "finds the forward proxy for a WebSocket address", "internal/envproxy"},
+	{"internal/transfer", "the rule by which a transfer ends: silence, or a rate below the floor", ""},
 	{"internal/peerstream", "requests and answers on libp2p streams", ""},
 	{"p2p/internal/bitmap", "sets of small numbers on the wire", ""},
 	{"p2p/internal/frames", "changes what GossipSub writes to a peer", ""},
