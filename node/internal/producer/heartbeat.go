@@ -11,7 +11,7 @@ const (
 )
 
 // heartbeat gives the validators of an idle chain a block to vote on. Their votes show which of
-// them work. Only the miner's goroutine uses it.
+// them work. Only the miner's goroutine uses it, and asks it only on a chain with validators.
 type heartbeat struct {
 	cfg  *Config
 	hold *holdback
@@ -21,16 +21,13 @@ type heartbeat struct {
 // roundsWait reports whether the validators skip rounds because they have no block. One vote for a
 // block that the others lack starts that, and only a decision ends it.
 func (h *heartbeat) roundsWait() bool {
-	if h.cfg.Finalizer == nil {
-		return false
-	}
 	state := h.cfg.Finalizer.State()
 	return state.Round > 0 && h.cfg.Ledger.Tip().Tip.Height == state.Final.Height
 }
 
 func (h *heartbeat) isDue() bool {
 	now := h.cfg.Now()
-	if h.cfg.Finalizer == nil || now.Before(h.next) {
+	if now.Before(h.next) {
 		return false
 	}
 	state := h.cfg.Finalizer.State()

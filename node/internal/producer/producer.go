@@ -1,6 +1,6 @@
 // Package producer owns the state of the miner's goroutine: the clock by which it dates blocks, the empty blocks that it
-// holds back or adds as heartbeats, and the second half of a pair. Whether the node may produce at all is decided by
-// package condition.
+// holds back or adds as heartbeats and to decide a tie, and the second half of a pair. Whether the node may produce at all
+// is decided by package condition.
 package producer
 
 import (
@@ -15,11 +15,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // Peers is what a Producer needs of p2p.Network.
 type Peers interface {
 	Clocks() map[peer.ID]time.Duration
+	Peers() []p2p.Peer
 	RefreshStatuses()
 }
 
@@ -43,6 +45,7 @@ type Producer struct {
 	slots *slotClock
 	hold  *holdback
 	beat  *heartbeat
+	tie   tiebreak
 }
 
 // New returns the Producer of a node.
@@ -73,7 +76,15 @@ func (p *Producer) Template(miner chain.Address, note string) (*chain.Block, <-c
 
 // NeedsBlock reports whether the miner has to make a block, even one without transactions.
 func (p *Producer) NeedsBlock() bool {
-	return p.cfg.Ledger.NeedsBlock() || p.beat.roundsWait() || p.beat.isDue()
+	if p.cfg.Ledger.NeedsBlock() {
+		p.tie.noteRecord()
+		return true
+	}
+	if p.cfg.Finalizer != nil { // The votes of the validators decide a tie.
+		return p.beat.roundsWait() || p.beat.isDue()
+	}
+	tip := p.cfg.Ledger.Tip()
+	return p.tie.isDue(tip.Head(), p.cfg.Peers.Peers())
 }
 
 // Submit submits a block of the miner. If the block begins a pair, it signs the second half too, and
