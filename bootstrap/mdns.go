@@ -19,10 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
 )
 
-const (
-	checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
-	queryInterval   = responder.QueryInterval
-)
+const checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
 
 // mdns announces this node on the LAN and finds others. Its records are those of libp2p's mDNS
 // service. That service announces the same addresses on all interfaces, reports a peer only once an

@@ -167,7 +167,7 @@ func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownP
 	if p == nil {
 		return nil
 	}
-	isBack := now.Sub(p.announced) > 2*queryInterval
+	isBack := now.Sub(p.announced) > backAfter
 	p.announced = now
 	if !p.connected.IsZero() { // The addresses that work stay in front.
 		p.Addrs = trimAddrs(slices.Concat(p.Addrs, addrs))

@@ -17,6 +17,7 @@ import (
 
 const (
 	announcedFor = 90 * time.Second // after its last announcement; earlier releases send one each minute
+	backAfter    = 20 * time.Second // without an announcement, after which the next one hurries a try
 	maxMissing   = 256              // peers that are listed
 
 	announcedFix = "check that it is still running and on the network, and that no firewall blocks its TCP port"

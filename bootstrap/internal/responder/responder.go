@@ -14,7 +14,10 @@ import (
 const (
 	// QueryInterval is the longest time for which nobody on a link asks for the service. All nodes answer
 	// by multicast, so one query serves the whole link, and the traffic grows only with the number of nodes.
-	QueryInterval = 10 * time.Second
+	QueryInterval = 45 * time.Second
+	// BeaconInterval is the longest time for which no node on a link announces itself. When two parts of a LAN are
+	// joined, one announcement is enough for their nodes to meet, so a single node sends it unasked.
+	BeaconInterval = 10 * time.Second
 	// FirstQueries is the number of queries at the start, when a new link often loses packets.
 	FirstQueries = 3
 
@@ -59,8 +62,9 @@ type Responder[Addr comparable] struct {
 	held              []heldReply[Addr]
 	unpaired          map[dns.RR]arrival // the last question for each record, until its copy arrives
 
-	queries   int
-	nextQuery time.Time
+	queries    int
+	nextQuery  time.Time
+	nextBeacon time.Time
 
 	unicasts      int // since unicastsSince
 	unicastsSince time.Time
@@ -100,6 +104,7 @@ func New[Addr comparable](i Instance, now time.Time, random func(limit time.Dura
 		unpaired: map[dns.RR]arrival{},
 	}
 	r.nextQuery = r.after(now, shortestDelay)
+	r.postponeBeacon(now)
 	return r
 }
 
@@ -113,7 +118,10 @@ func (r *Responder[Addr]) Receive(in Received[Addr], now time.Time) {
 		if r.queries >= FirstQueries && r.replacesQuery(in) {
 			r.postponeQuery(now)
 		}
-	case !in.Legacy && !in.Direct && includes(in.Msg.Answer, r.zone.listing, TTL):
+	case in.Legacy, in.Direct: // The rest of the link has not heard this response.
+	case slices.ContainsFunc(in.Msg.Answer, r.announcesInstance):
+		r.postponeBeacon(now)
+	case includes(in.Msg.Answer, r.zone.listing, TTL):
 		// Another node of the service has given the same answer (§7.4).
 		clear(r.listing.due)
 		r.listing.sent = now
@@ -225,6 +233,16 @@ func (r *Responder[Addr]) postponeQuery(now time.Time) {
 	r.nextQuery = now.Add(QueryInterval - r.random(QueryInterval/5))
 }
 
+// announcesInstance reports whether a record says that any instance of the service is there.
+func (r *Responder[Addr]) announcesInstance(record dns.RR) bool {
+	h := record.Header()
+	return h.Rrtype == dns.TypePTR && h.Ttl > 0 && strings.EqualFold(h.Name, r.zone.pointer.Header().Name)
+}
+
+func (r *Responder[Addr]) postponeBeacon(now time.Time) {
+	r.nextBeacon = now.Add(BeaconInterval - r.random(BeaconInterval/5))
+}
+
 // after returns a random time that is at least delay away.
 func (r *Responder[Addr]) after(now time.Time, delay time.Duration) time.Time {
 	return now.Add(delay + r.random(delaySpread))
@@ -247,7 +265,7 @@ func (r *Responder[Addr]) schedule(record dns.RR, due time.Time) {
 
 // Next returns when Due has to be called.
 func (r *Responder[Addr]) Next() time.Time {
-	times := []time.Time{r.nextQuery}
+	times := []time.Time{r.nextQuery, r.nextBeacon}
 	for _, h := range r.held {
 		times = append(times, h.due)
 	}
@@ -269,6 +287,10 @@ func (q *multicastQueue) earliest(due time.Time) time.Time {
 
 // Due returns the packets to send now.
 func (r *Responder[Addr]) Due(now time.Time) []Packet[Addr] {
+	if !now.Before(r.nextBeacon) {
+		r.postponeBeacon(now)
+		r.schedule(r.zone.pointer, now)
+	}
 	return slices.Concat(r.dueQuery(now), r.dueHeld(now), r.dueMulticast(&r.listing, now), r.dueMulticast(&r.instance, now))
 }
 

@@ -305,28 +305,40 @@ func TestFloodOfQuestionsCausesFewPackets(t *testing.T) {
 
 func TestFirstQueriesSlowDownAndEachIsFollowedByOneAnnouncement(t *testing.T) {
 	for seed := range uint64(20) {
-		got := newLink(t, 1, seed).wait(14 * time.Second)
-		if want := slices.Repeat([]string{"query", announcement}, 4); fmt.Sprint(got) != fmt.Sprint(want) {
+		got := newLink(t, 1, seed).wait(11 * time.Second)
+		if want := slices.Repeat([]string{"query", announcement}, 3); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 		first, second, third := got[0].after, got[2].after, got[4].after
-		if first < 20*ms || second-first != time.Second || third-second != 2*time.Second || got[6].after-third < 8*time.Second {
-			t.Errorf("queries after %s, %s, %s and %s", first, second, third, got[6].after)
+		if first < 20*ms || second-first != time.Second || third-second != 2*time.Second {
+			t.Errorf("queries after %s, %s and %s", first, second, third)
 		}
 	}
 }
 
-func TestOneQueryServesTheWholeLink(t *testing.T) {
-	queries, answers := 0, 0
-	for _, s := range settled(t, 30, 0).wait(80 * time.Second) {
-		if s.Announces {
-			answers++
-		} else {
-			queries++
+func TestOneQueryServesTheWholeLinkAndOneNodeAnnouncesItselfInBetween(t *testing.T) {
+	for _, nodes := range []int{1, 30} {
+		var queries, answers, beacons int
+		var asked, announced time.Duration
+		for _, s := range settled(t, nodes, 0).wait(6 * time.Minute) {
+			if !s.Announces {
+				queries++
+				asked = s.after
+				continue
+			}
+			if queries > 0 && s.after-asked <= 2*time.Second {
+				answers++
+			} else {
+				beacons++
+			}
+			if silence := s.after - announced; silence > 10*time.Second {
+				t.Errorf("none of %d nodes has announced itself for %s", nodes, silence)
+			}
+			announced = s.after
 		}
-	}
-	if queries < 8 || queries > 10 || answers != 30*queries {
-		t.Errorf("30 nodes sent %d queries and %d answers in 80 s", queries, answers)
+		if queries < 8 || queries > 10 || answers < nodes*queries || answers > (nodes+1)*queries || beacons > 45 {
+			t.Errorf("%d nodes sent %d queries, %d answers and %d other announcements in six minutes", nodes, queries, answers, beacons)
+		}
 	}
 }
 
@@ -345,7 +357,7 @@ func TestOnlyAQueryThatAllAnswerReplacesOurOwn(t *testing.T) {
 	} {
 		l := settled(t, 1, 0)
 		asked := false
-		for range 6 {
+		for range 24 {
 			l.deliver(row.in)
 			asked = slices.ContainsFunc(l.wait(2*time.Second), func(s sent) bool { return !s.Msg.Response }) || asked
 		}
