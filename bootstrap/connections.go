@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -27,8 +28,11 @@ const (
 	instanceProtocol protocol.ID = "/lp2p/instance/1"
 
 	// A connection is dead if it is still silent so long after a newer one has answered.
-	staleAfter     = 1500 * time.Millisecond
-	recheckConns   = 15 * time.Second
+	staleAfter   = 1500 * time.Millisecond
+	recheckConns = 15 * time.Second
+	// Two nodes that find each other often dial at the same moment. Their connections lead along one path to one
+	// process, so they fail together, which the exchange of statuses notices.
+	recheckTwins   = 5 * time.Minute
 	maxCheckedConn = 8 // of one peer
 )
 
@@ -56,9 +60,18 @@ func (l instanceLine) addrs() (addrs []ma.Multiaddr) {
 
 // connCheck is the last check of a peer's connections.
 type connCheck struct {
-	newest network.Conn
-	at     time.Time
-	cancel context.CancelFunc
+	newest   network.Conn
+	at       time.Time
+	cancel   context.CancelFunc
+	areTwins atomic.Bool // it has found that all connections lead along one path to one process
+}
+
+// isDue reports whether the check has to be repeated.
+func (c *connCheck) isDue(now time.Time) bool {
+	if c.areTwins.Load() {
+		return now.Sub(c.at) >= recheckTwins
+	}
+	return now.Sub(c.at) >= recheckConns
 }
 
 // checkConnections starts the checks that are due: after each further connection of a peer, and then regularly.
@@ -71,24 +84,35 @@ func (c *Connector) checkConnections(ctx context.Context, workers *sync.WaitGrou
 		}
 		newest, last := conns[len(conns)-1], c.checks[p.id]
 		isNew := last == nil || last.newest != newest
-		if !isNew && now.Sub(last.at) < recheckConns {
+		if !isNew && !last.isDue(now) {
 			continue
 		}
 		if last != nil {
 			last.cancel()
 		}
 		checking, cancel := context.WithCancel(ctx)
-		c.checks[p.id] = &connCheck{newest: newest, at: now, cancel: cancel}
+		check := &connCheck{newest: newest, at: now, cancel: cancel}
+		c.checks[p.id] = check
 		workers.Go(func() {
 			defer cancel()
-			c.compareConnections(checking, conns[max(0, len(conns)-maxCheckedConn):], isNew)
+			isOneProcess := c.compareConnections(checking, conns[max(0, len(conns)-maxCheckedConn):], isNew)
+			check.areTwins.Store(isOneProcess && haveOnePath(conns))
 		})
 	}
 }
 
+// haveOnePath reports whether connections are direct, and lead to one IP address.
+func haveOnePath(conns []network.Conn) bool {
+	first, _ := manet.ToIP(conns[0].RemoteMultiaddr()) // nil equals no address
+	return !slices.ContainsFunc(conns, func(conn network.Conn) bool {
+		ip, err := manet.ToIP(conn.RemoteMultiaddr())
+		return err != nil || !ip.Equal(first) || relayed(conn.RemoteMultiaddr())
+	})
+}
+
 // compareConnections asks over each connection of a peer. Unless the last one is new, the others get
-// the whole time for a request, because they may just be busy.
-func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn, lastIsNew bool) {
+// the whole time for a request, because they may just be busy. It reports whether one process has answered over all.
+func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn, lastIsNew bool) (isOneProcess bool) {
 	asking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	answers, silent := make([]instanceLine, len(conns)), make([]bool, len(conns))
@@ -107,7 +131,7 @@ func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn
 	}
 	all.Wait()
 	if ctx.Err() != nil || !slices.Contains(alive, true) {
-		return // The exchange of statuses decides about the peer as a whole.
+		return false // The exchange of statuses decides about the peer as a whole.
 	}
 	for i, conn := range conns {
 		other := slices.IndexFunc(answers, func(a instanceLine) bool { return a.Instance != "" && a.Instance != answers[i].Instance })
@@ -121,6 +145,8 @@ func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn
 		}
 	}
 	all.Wait()
+	isOther := func(a instanceLine) bool { return a.Instance != answers[0].Instance }
+	return !slices.Contains(alive, false) && !slices.ContainsFunc(answers, isOther)
 }
 
 // describeCopy returns where a process listens, given its answer and the address from which it is connected.
