@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -35,6 +36,31 @@ type lookupStateKey struct{}
 // withLookupState is the middleware of the operations that depend on the chain.
 func (r *routes) withLookupState(ctx huma.Context, next func(huma.Context)) {
 	next(huma.WithValue(ctx, lookupStateKey{}, &lookupState{node: r.node, response: ctx}))
+}
+
+// markKnownBehind adds chainview.KnownBehindHeader to a response.
+func (r *routes) markKnownBehind(ctx huma.Context, next func(huma.Context)) {
+	ctx.SetHeader(chainview.KnownBehindHeader, cmp.Or(whyKnownBehind(r.node), "no"))
+	next(ctx)
+}
+
+// whyKnownBehind returns the reason for which the node's status says that it is behind or not synced, or "". Even
+// one missing block counts, because it may take minutes on a slow link.
+func whyKnownBehind(n *node.Node) string {
+	if n.Network() == nil { // a data directory has no peers to compare itself with
+		return ""
+	}
+	code, why := n.KnownBehind()
+	if code == "" {
+		code, why = n.NotSynced()
+	}
+	if code != "catching_up" {
+		return why
+	}
+	if waiting := n.Network().Sync().Waiting; waiting != "" {
+		return why + "; " + waiting
+	}
+	return why
 }
 
 // lookupStateOf returns nil for an operation that does not depend on the chain.

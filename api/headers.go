@@ -15,10 +15,11 @@ import (
 // chainHeaders describes the headers of the responses that depend on the chain. The OpenAPI document
 // declares them, and pages of the allowed origins can read them.
 var chainHeaders = map[string]*huma.Param{
-	client.CutOffHeader:     header(huma.TypeString, `"no", or why the node is cut off from its network`),
-	client.BehindCodeHeader: header(huma.TypeString, "set if a denial means only not yet: a code for why the node is behind"),
-	client.BehindHeader:     header(huma.TypeString, "the same reason as a sentence"),
-	"Retry-After":           retryAfterHeader,
+	client.CutOffHeader:         header(huma.TypeString, `"no", or why the node is cut off from its network`),
+	chainview.KnownBehindHeader: header(huma.TypeString, `"no", or why the node knows that it may lack the latest blocks`),
+	client.BehindCodeHeader:     header(huma.TypeString, "set if a denial means only not yet: a code for why the node is behind"),
+	client.BehindHeader:         header(huma.TypeString, "the same reason as a sentence"),
+	"Retry-After":               retryAfterHeader,
 }
 
 // viewHeaders is like chainHeaders for the view of the chain that the answer to a read covers.

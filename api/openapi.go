@@ -31,7 +31,8 @@ the protocol, so you can hash them yourself. Errors are problem documents (RFC 9
 application/problem+json. Integers are at most 2^53-1; work is a decimal string. If a node
 requires a token for reading, every route except /livez, /readyz and /v1/sign-in needs one. Each
 response that depends on the chain has the header Lp2p-Cut-Off. Its value is "no", or says why the node
-is cut off from its network, in which case only its final blocks are certain. Before the node answers
+is cut off from its network, in which case only its final blocks are certain. The header Lp2p-Known-Behind
+is "no" too, or says why the node knows that it may lack the latest blocks. Before the node answers
 that a transaction, a block or a position does not exist, it confirms that it is up to date, which takes at most three
 seconds. If it is behind, the answer means "not yet": it has the headers Lp2p-Behind-Code and Lp2p-Behind, and an object
 also has the fields behind_code and behind. It has the header Retry-After if the node may catch up soon. A request with
@@ -274,7 +275,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		o.BodyReadTimeout = -1 // the body has arrived, so a deadline could only cancel the handler
 	}
 	if readsChain(&o) {
-		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)
+		o.Middlewares = append(o.Middlewares, r.markCutOff, r.markKnownBehind, r.withLookupState)
 	}
 	if hasView(&o) {
 		o.Middlewares = append(o.Middlewares, r.markView)

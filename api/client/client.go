@@ -71,6 +71,9 @@ type Client struct {
 	cutOff    atomic.Pointer[string] // nil unless the node is cut off
 	onWarning atomic.Pointer[func(Diagnosis)]
 
+	knownBehind atomic.Pointer[string] // nil unless the node is behind
+	tellsBehind atomic.Bool            // the node has sent chainview.KnownBehindHeader
+
 	verifier   atomic.Pointer[receiptcheck.Verifier] // nil until a chain is known
 	recoveries *sync.Map                             // has the hashes of those that were reported
 }
@@ -200,6 +203,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	err = c.judge(resp.Header, mark, r)
 	if r.stale == "" {
 		c.noteCutOff(resp.Header)
+		c.noteKnownBehind(resp.Header)
 	}
 	if err == nil {
 		err = c.checkResponse(resp, path, wantType)

@@ -87,7 +87,7 @@ func (c *Client) prepareList() error {
 		node.HTTP = c.HTTP
 		node.Token = tokens[i]
 		node.trusted = c.trusted
-		node.onWarning.Store(new(c.warnUnlessCutOff))
+		node.onWarning.Store(new(c.warnOfNode))
 		if node.Token == "" {
 			node.localDir = c.localDir
 		}
@@ -102,9 +102,9 @@ func (c *Client) warnOfUnusable(node int, why error) {
 	}
 }
 
-// warnUnlessCutOff passes on a warning of one node. That a node is cut off counts only if it is in use.
-func (c *Client) warnUnlessCutOff(d Diagnosis) {
-	if d.Code != CodeCutOff {
+// warnOfNode passes on a warning of one node. That a node is cut off or behind counts only if it is in use.
+func (c *Client) warnOfNode(d Diagnosis) {
+	if d.Code != CodeCutOff && d.Code != CodeNodeBehind {
 		c.warn(d)
 	}
 }
@@ -144,6 +144,7 @@ func (c *Client) route(ctx context.Context, run func(*failover.Selector, context
 		return call(ctx, used)
 	})
 	c.setCutOff(c.inUse().CutOff())
+	c.setKnownBehind(c.inUse().KnownBehind())
 	if errors.Is(err, failover.ErrLeft) {
 		return &UnreachableError{URL: used.base, Err: err}
 	}

@@ -100,7 +100,9 @@ type SendOptions struct {
 	// While the node says that it is behind, the call waits before it reuses a record with a subject
 	// or a final one. With NoWait it gives up after SenderConfig.RetryFor.
 	Once bool
-	// NoWait returns as soon as the node has the transactions, usually with SendPending.
+	// NoWait returns as soon as the node has the transactions, usually with SendPending. A node that is behind may
+	// give a nonce that is used already, so it first gets up to five seconds to catch up. If it is still behind then,
+	// the transactions may never reach the chain: see [Client.KnownBehind].
 	NoWait bool
 	// Receipt waits for the receipts too, and overrides NoWait. If a recorded transaction gets none,
 	// its error matches ErrUndecided.
@@ -202,6 +204,7 @@ type job struct {
 	items        []*item
 	untilPending bool              // the goal; otherwise the items have to be settled
 	brief        bool              // the caller does not wait for blocks
+	signBy       time.Time         // from then on it gives no grace, because its context would end; or zero
 	receipts     bool              // SendOptions.Receipt
 	nonce        *uint64           // of sendhook.WithNonce, or nil
 	err          error             // why the driver gives up on this job alone
@@ -247,6 +250,9 @@ func (it *item) awaitsFirstSignature() bool { return it.once && it.unsigned() }
 func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, untilPending bool) ([]Sent, error) {
 	j := &job{items: items, untilPending: untilPending, brief: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
 	j.receipts, j.nonce = opts.Receipt, sendhook.NonceOf(ctx)
+	if deadline, ok := ctx.Deadline(); ok {
+		j.signBy = time.Now().Add(time.Until(deadline) / 2)
+	}
 	if len(items) > 1 {
 		j.partial = make(chan struct{}, 1)
 	}

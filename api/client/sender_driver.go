@@ -37,6 +37,7 @@ type driver struct {
 	gap         gap
 	warned      string       // the last warning about stranded payments
 	failed      bool         // the last round has
+	graceBegan  time.Time    // see giveGrace; zero while the node is not behind
 	gatherUntil time.Time    // when the next batch of expected items is due
 	expecting   *expectation // or nil
 
@@ -214,7 +215,7 @@ func (d *driver) submitAfter(ctx context.Context, look step) error {
 	if err := look(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
-	steps := []step{d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.postponeEarlier, d.raiseFees, d.warnOfRelease, d.resubmit, d.fillGap, d.submitNew}
+	steps := []step{d.checkNode, d.giveGrace, d.prune, d.reuse, d.reuseSubjects, d.postponeEarlier, d.raiseFees, d.warnOfRelease, d.resubmit, d.fillGap, d.submitNew}
 	if d.status.Ended != nil {
 		steps = []step{d.prune, d.reuse, d.reuseSubjects, d.refuseLeftovers}
 	}
@@ -283,10 +284,11 @@ func (s *Sender) boxDir(rules *chain.Rules) string {
 // checkNode returns an error if the node cannot take transactions, or would give used nonces.
 func (d *driver) checkNode(ctx context.Context) error {
 	s, mark := d.status, d.box.Mark()
+	staysForOutcome := func(it *item) bool { return !it.job.brief } // which a node cannot tell before it has caught up
 	switch {
 	case s.WritesPaused != "":
 		return passing(CodeWritesPaused, "the node at %s takes no transactions: %s", d.client.Redacted(), s.WritesPaused)
-	case s.isFarBehind(d.rules.Params.BlockInterval()):
+	case s.isFarBehind(d.rules.Params.BlockInterval()) && slices.ContainsFunc(d.items, staysForOutcome):
 		return passing(CodeBehind, "the node at %s is catching up: wait, or use another node", d.client.Redacted())
 	case d.account.Nonce >= mark.Nonce:
 		return nil

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 // CutOffHeader is in each response that depends on the chain. Its value is "no", or says why the
@@ -13,6 +16,7 @@ const CutOffHeader = "Lp2p-Cut-Off"
 // The codes of the warnings that [Client.OnWarning] reports.
 const (
 	CodeCutOff           Code = "cut_off"           // the node is cut off from its network
+	CodeNodeBehind       Code = "node_behind"       // the node says that it is behind, although it is not cut off
 	CodeReleasesPayments Code = "releases_payments" // a Sender is about to fill a gap in nonces, behind which payments wait
 	CodeNodeChanged      Code = "node_changed"      // a client of several nodes uses another one from now on
 	CodeNodeUnusable     Code = "node_unusable"     // one of several nodes has another chain, or refuses its token
@@ -61,6 +65,46 @@ func (c *Client) setCutOff(why string) {
 		c.cutOff.Store(nil)
 	} else if c.cutOff.Swap(&why) == nil {
 		c.warn(Diagnosis{Code: CodeCutOff, Detail: "the node is cut off, so it may lack the latest records, and blocks that are not final may be reverted: " + why})
+	}
+}
+
+// KnownBehind returns why the node said that it may lack the latest blocks when it last answered a question about the
+// chain, or "". It also returns "" while [Client.CutOff] has the reason. The node of an earlier release says
+// that it is behind only to a [Sender].
+func (c *Client) KnownBehind() string {
+	if why := c.knownBehind.Load(); why != nil {
+		return *why
+	}
+	return ""
+}
+
+func (c *Client) noteKnownBehind(header http.Header) {
+	why := header.Get(chainview.KnownBehindHeader)
+	if why == "" {
+		return
+	}
+	c.tellsBehind.Store(true)
+	if why == "no" {
+		why = header.Get(BehindHeader) // For a denial, the node has asked the validators too.
+	}
+	c.setKnownBehind(why)
+}
+
+// noteStatus takes the place of noteKnownBehind for the node of an earlier release.
+func (c *Client) noteStatus(s *Status) {
+	node := c.inUse()
+	if node.tellsBehind.Load() || s.CutOff != "" {
+		return
+	}
+	node.setKnownBehind(cmp.Or(s.Behind, s.Lag()))
+	c.setKnownBehind(node.KnownBehind())
+}
+
+func (c *Client) setKnownBehind(why string) {
+	if why == "" || c.CutOff() != "" {
+		c.knownBehind.Store(nil)
+	} else if c.knownBehind.Swap(&why) == nil {
+		c.warn(Diagnosis{Code: CodeNodeBehind, Detail: "the node is behind, so it may lack the latest records, and may accept a transaction that never reaches the chain: " + why})
 	}
 }
 

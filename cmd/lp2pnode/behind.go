@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -18,9 +20,17 @@ func waitWhileBehind(ctx context.Context) context.Context {
 	return client.WaitWhileBehind(ctx, behindWait)
 }
 
+// errMayLack is wrapped by the errors of notYet.
+var errMayLack = errors.New("may not have")
+
+// saysBehind reports whether an error says by itself that the node is behind.
+func saysBehind(err error) bool {
+	return errors.Is(err, errMayLack) || client.CodeOf(err) == client.CodeBehind || jobCode(err) == job.CodeBehind
+}
+
 // notYet is the error for something that a node lacks while it is behind.
 func notYet(node *client.Client, what, why string) error {
-	return fmt.Errorf("the node at %s may not have %s yet, because %s: try again later, or ask another node with --api", node.Redacted(), what, why)
+	return fmt.Errorf("the node at %s %w %s yet, because %s: try again later, or ask another node with --api", node.Redacted(), errMayLack, what, why)
 }
 
 // orNotYet returns err, or notYet if err is the denial of a node that is behind.

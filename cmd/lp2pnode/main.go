@@ -115,7 +115,8 @@ func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stder
 	err := root.ExecuteContext(ctx)
 	overdue.Stop()
 	status := report(ctx, stderr, cmp.Or(c.settings.location.withOtherChains(err), c.out.flush()))
-	if err == nil || c.hasResult { // An error without a result stays one line.
+	// An error without a result stays one line, unless blocks that the node lacks may be its untold cause.
+	if err == nil || c.hasResult || c.settings.warnings.isBehind() && !saysBehind(err) {
 		c.settings.warnings.flush()
 	}
 	return status

@@ -109,6 +109,7 @@ func newOrganisationList(c *cli) *cobra.Command {
 // warnIfBehind says that a list of organisations or keys may be out of date.
 func (c *cli) warnIfBehind(all *client.Organisations) {
 	if all.Behind != "" {
+		c.settings.warnings.discard()
 		fmt.Fprintln(c.err, "warning: the node may lack the latest governance transactions, such as a revocation, because", printable(all.Behind))
 	}
 }

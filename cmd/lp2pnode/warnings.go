@@ -15,16 +15,21 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// nodeWarnings prints the warnings of a command's clients. The warning that a node is cut off waits for flush, so that
-// the result of a command that does not wait stays on the first line. It is safe for concurrent use.
+// repeatBehind is how often a command that runs for long says that its node is behind. The node of a busy chain may fall
+// behind and catch up many times a minute.
+const repeatBehind = time.Minute
+
+// nodeWarnings prints the warnings of a command's clients. The warning that a node is cut off or behind waits for flush, so
+// that the result of a command that does not wait stays on the first line. It is safe for concurrent use.
 type nodeWarnings struct {
 	out io.Writer
 
-	mu       sync.Mutex
-	clients  []*client.Client // guarded by mu
-	accepted string           // the warning about which the command has asked already; guarded by mu
-	prompt   bool             // the command runs for long, so no warning is delayed; guarded by mu
-	delayed  string           // the warning that the node is cut off, until it is printed; guarded by mu
+	mu         sync.Mutex
+	clients    []*client.Client // guarded by mu
+	accepted   string           // the warning about which the command has asked already; guarded by mu
+	prompt     bool             // the command runs for long, so no warning is delayed; guarded by mu
+	delayed    client.Diagnosis // the last warning that the node is cut off or behind, until it is printed; guarded by mu
+	saidBehind time.Time        // when a warning that the node is behind was last printed; guarded by mu
 
 	hasExplainedWait bool // guarded by mu
 }
@@ -43,11 +48,23 @@ func (w *nodeWarnings) watch(node *client.Client) {
 func (w *nodeWarnings) add(d client.Diagnosis) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if d.Code == client.CodeCutOff && !w.prompt {
-		w.delayed = d.Detail
+	mayWait := d.Code == client.CodeCutOff || d.Code == client.CodeNodeBehind
+	if mayWait && !w.prompt {
+		w.delayed = d
 	} else if d.Detail != w.accepted {
-		fmt.Fprintln(w.out, "warning:", printable(d.Detail))
+		w.print(d)
 	}
+}
+
+// print prints a warning now. The caller holds mu.
+func (w *nodeWarnings) print(d client.Diagnosis) {
+	if d.Code == client.CodeNodeBehind {
+		if time.Since(w.saidBehind) < repeatBehind {
+			return
+		}
+		w.saidBehind = time.Now()
+	}
+	fmt.Fprintln(w.out, "warning:", printable(d.Detail))
 }
 
 func (w *nodeWarnings) accept(warning string) {
@@ -58,20 +75,21 @@ func (w *nodeWarnings) accept(warning string) {
 
 // flush prints the delayed warning if it still holds, and later ones at once.
 func (w *nodeWarnings) flush() {
-	holds := w.cutOff() != ""
+	holds := w.cutOff() != "" || w.isBehind()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if holds && w.delayed != "" {
-		fmt.Fprintln(w.out, "warning:", printable(w.delayed))
+	if holds && w.delayed.Code != "" {
+		w.print(w.delayed)
 	}
-	w.delayed, w.prompt = "", true
+	w.delayed = client.Diagnosis{}
+	w.prompt = true
 }
 
 // discard drops the delayed warning, because the command says the same itself.
 func (w *nodeWarnings) discard() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.delayed = ""
+	w.delayed = client.Diagnosis{}
 }
 
 // cutOff returns why the node that the command has asked is cut off, or "".
@@ -86,6 +104,13 @@ func (w *nodeWarnings) cutOff() string {
 	return ""
 }
 
+// isBehind reports whether the node that the command has asked says that it is behind, although it is not cut off.
+func (w *nodeWarnings) isBehind() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.clients, func(node *client.Client) bool { return node.KnownBehind() != "" })
+}
+
 // logWarnings puts the warnings about a list of nodes and about recoveries into the log of a command that runs for long.
 func logWarnings(node *client.Client, log *slog.Logger) {
 	printWarning := node.OnWarning(nil)
@@ -98,7 +123,7 @@ func logWarnings(node *client.Client, log *slog.Logger) {
 	})
 }
 
-// pollCutOff keeps Client.CutOff up to date for a command that only reads a stream, until stop is called.
+// pollCutOff keeps Client.CutOff and Client.KnownBehind up to date for a command that only reads a stream, until stop is called.
 func pollCutOff(ctx context.Context, node *client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(client.KeepTrying(ctx, 0, nil))
 	var polling sync.WaitGroup

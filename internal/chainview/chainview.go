@@ -21,6 +21,10 @@ const (
 	NonceHeader      = "Lp2p-Nonce"
 )
 
+// KnownBehindHeader is in each response that depends on the chain. Its value is "no", or says why the node knows, without
+// asking anybody, that it may lack the latest blocks. Earlier releases do not send it.
+const KnownBehindHeader = "Lp2p-Known-Behind"
+
 // AccountHeader is the header of a request that names the account for NonceHeader.
 const AccountHeader = "Lp2p-Account"
 

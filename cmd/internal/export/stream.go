@@ -166,7 +166,7 @@ func (s *Stream) checkWhileIdle(ctx context.Context) error {
 func (s *Stream) noteBehind(page *client.RecordPage) {
 	if page.Behind == "" {
 		s.waiting = false
-	} else if s.Node.CutOff() == "" { // which the client reports itself
+	} else if s.Node.CutOff() == "" && s.Node.KnownBehind() == "" { // which the client reports itself
 		s.wait("the node may lack the latest records, because " + page.Behind)
 	}
 }
