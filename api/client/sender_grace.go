@@ -19,7 +19,7 @@ const (
 
 // giveGrace takes the new items of calls with SendOptions.NoWait out of the round while the node has time to catch up.
 func (d *driver) giveGrace(context.Context) error {
-	lag := d.status.Lag()
+	lag := d.status.explainedLag()
 	if lag == "" {
 		d.graceBegan = time.Time{}
 		return nil
@@ -46,4 +46,13 @@ func (d *driver) giveGrace(context.Context) error {
 	d.items = slices.DeleteFunc(d.items, canWait)
 	d.delay = passing(CodeBehind, "%s, so it gets a few seconds to catch up", lag)
 	return nil
+}
+
+// explainedLag is Lag, but returns "" for a status that is not synced and names neither a target nor a reason. A node
+// reads those at different moments, so it sends such a status only if it has just caught up, or just fallen behind.
+func (s *Status) explainedLag() string {
+	if !s.Synced && s.SyncTarget == 0 && s.SyncWaiting == "" {
+		return ""
+	}
+	return s.Lag()
 }

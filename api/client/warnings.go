@@ -96,7 +96,7 @@ func (c *Client) noteStatus(s *Status) {
 	if node.tellsBehind.Load() || s.CutOff != "" {
 		return
 	}
-	node.setKnownBehind(cmp.Or(s.Behind, s.Lag()))
+	node.setKnownBehind(cmp.Or(s.Behind, s.explainedLag()))
 	c.setKnownBehind(node.KnownBehind())
 }
 
