@@ -9,7 +9,8 @@
 // # What is simulated
 //
 //   - Each machine sends and receives at its own bandwidth, one chunk after another, with 40 bytes
-//     of headers for every 1,460 bytes of data.
+//     of headers for every 1,460 bytes of data. The queue before a downlink holds half a second, and
+//     connections that find it full take turns.
 //   - The one-way latency is 5 to 130 ms among five regions, or 0.5 ms on a LAN.
 //   - TCP takes one round trip to connect. It has slow start from ten segments, congestion
 //     avoidance, and a restart after idling (RFC 5681 and 6928). Bytes arrive in order, and a slow
@@ -30,7 +31,7 @@
 //
 // Computing takes no virtual time, whereas a real node needs some milliseconds per hop to check a
 // block of 100 kB. Acknowledgements take no bandwidth, only access links have queues, loss never
-// comes in bursts, and a chunk of up to 16 kB arrives at once.
+// comes in bursts, a full queue drops nothing, and a chunk of up to 16 kB, or of 50 ms on a slow link, arrives at once.
 //
 // There is no IPv6, NAT, DNS or mDNS. All addresses are in 10.0.0.0/8, which nodes treat as a LAN,
 // so attackers meet the limits per peer but not those per address or subnet. Package bootstrap

@@ -127,6 +127,13 @@ func (m *Machine) Sent() uint64 {
 	return m.up.bytes
 }
 
+// Received returns how many bytes were sent to the machine, headers included.
+func (m *Machine) Received() uint64 {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	return m.down.bytes
+}
+
 // SetLoss sets the share of segments that are lost on every path, from 0 to 1.
 func (n *Network) SetLoss(share float64) {
 	n.mu.Lock()
@@ -229,6 +236,7 @@ func (u *uplink) send(now time.Time, bytes int) time.Time {
 // the first free slots after an arrival. The network's lock guards it.
 type downlink struct {
 	perSecond float64 // bytes
+	bytes     uint64
 	epoch     time.Time
 	first     int64     // number of the slot used[0], counted from epoch
 	used      []float64 // bytes per slot
@@ -237,6 +245,7 @@ type downlink struct {
 // receive schedules bytes whose last one reaches the link at arrival, and returns when it has
 // passed the link. In real time, calls may come out of order: the past is full then.
 func (d *downlink) receive(now, arrival time.Time, bytes int) time.Time {
+	d.bytes += uint64(bytes)
 	d.removeBefore(int64(now.Sub(d.epoch) / slot))
 	capacity := d.perSecond * slot.Seconds()
 	at, left := max(d.first, int64(arrival.Sub(d.epoch)/slot)), float64(bytes)

@@ -19,6 +19,10 @@ const (
 	maxTimeout   = time.Minute
 	sendBuffer   = 64 << 10 // small writes that the socket accepts beyond the window
 	socketBuffer = slot     // how far the writer may be ahead of the link
+	// queueTime is how much a downlink's router holds. A connection that finds that queue full sends one chunk at a
+	// time, so the connections share the link evenly. On a slow link, a chunk is what passes in chunkTime.
+	queueTime = 500 * time.Millisecond
+	chunkTime = 50 * time.Millisecond
 
 	// smallWrite is the size of writes that never block. libp2p writes the last bytes of
 	// a connection while it holds locks that others wait for. In a synctest bubble, time
@@ -156,7 +160,8 @@ func (c *conn) tryWrite(b []byte) (sent int, again time.Time, err error) {
 	if err := c.check(now, c.writeDeadline); err != nil {
 		return 0, again, err
 	}
-	count, again := c.out.allowed(now, len(b))
+	slowest := min(c.machine.up.perSecond, c.remote.machine.down.perSecond)
+	count, again := c.out.allowed(now, min(len(b), max(int(slowest*chunkTime.Seconds()), segmentBytes)))
 	if count == 0 {
 		return 0, earliest(again, c.resetAt, c.writeDeadline), nil
 	}
@@ -164,7 +169,7 @@ func (c *conn) tryWrite(b []byte) (sent int, again time.Time, err error) {
 	return count, c.send(now, slices.Clone(b[:count])).Add(-socketBuffer), nil
 }
 
-// send sends a chunk and returns when it has left the machine. It keeps data. The caller holds
+// send sends a chunk and returns when it has left the machine and has room in the receiver's queue. It keeps data. The caller holds
 // net.mu.
 func (c *conn) send(now time.Time, data []byte) (left time.Time) {
 	c.out.lastSent = now
@@ -181,6 +186,9 @@ func (c *conn) send(now time.Time, data []byte) (left time.Time) {
 	wire := wireBytes(len(data))
 	left = c.machine.up.send(now, wire)
 	arrives := c.remote.machine.down.receive(now, left.Add(c.out.latency), wire)
+	if queued := arrives.Add(-c.out.latency - queueTime); queued.After(left) {
+		left = queued
+	}
 	if c.net.losesSegment(len(data)) {
 		arrives = arrives.Add(c.out.afterLoss())
 	}
