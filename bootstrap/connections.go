@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
@@ -110,22 +112,30 @@ func haveOnePath(conns []network.Conn) bool {
 	})
 }
 
-// compareConnections asks over each connection of a peer. Unless the last one is new, the others get
-// the whole time for a request, because they may just be busy. It reports whether one process has answered over all.
+// compareConnections asks over each connection of a peer. If the last one is new and has answered, it does not wait
+// long for those over which nothing at all arrives. It reports whether one process has answered over all.
 func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn, lastIsNew bool) (isOneProcess bool) {
-	asking, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	answers, silent := make([]instanceLine, len(conns)), make([]bool, len(conns))
 	alive := make([]bool, len(conns))
+	newestAnswered := make(chan struct{})
 	var all sync.WaitGroup
 	for i, conn := range conns {
+		asking, cancel := context.WithCancel(ctx)
+		link := peerlink.Of(conn)
+		before := link.Received()
 		all.Go(func() {
+			if awaitStale(asking, newestAnswered) && link.Received() == before {
+				cancel()
+			}
+		})
+		all.Go(func() {
+			defer cancel()
 			answer, err := askInstance(asking, conn, instanceLine{Addresses: []string{}})
 			answers[i] = answer
 			alive[i] = err == nil || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
-			silent[i] = !alive[i] && asking.Err() != nil
+			silent[i] = !alive[i] && (asking.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded))
 			if alive[i] && lastIsNew && i == len(conns)-1 {
-				time.AfterFunc(staleAfter, cancel)
+				close(newestAnswered)
 			}
 		})
 	}
@@ -149,6 +159,21 @@ func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn
 	return !slices.Contains(alive, false) && !slices.ContainsFunc(answers, isOther)
 }
 
+// awaitStale reports whether staleAfter passes after the newest connection has answered, before ctx ends.
+func awaitStale(ctx context.Context, newestAnswered <-chan struct{}) bool {
+	select {
+	case <-newestAnswered:
+	case <-ctx.Done():
+		return false
+	}
+	select {
+	case <-time.After(staleAfter):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // describeCopy returns where a process listens, given its answer and the address from which it is connected.
 func describeCopy(answer instanceLine, from ma.Multiaddr) instanceLine {
 	var addrs []ma.Multiaddr
@@ -163,8 +188,6 @@ func describeCopy(answer instanceLine, from ma.Multiaddr) instanceLine {
 
 // askInstance sends a request of instanceProtocol over one particular connection.
 func askInstance(ctx context.Context, conn network.Conn, request instanceLine) (answer instanceLine, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	st, err := peerstream.OpenOver(ctx, conn, instanceProtocol)
 	if err != nil {
 		return answer, err

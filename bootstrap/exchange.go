@@ -25,7 +25,7 @@ import (
 // it lacks outbound peers, dials each suggestion once, and takes few peers from each source.
 const (
 	peersProtocol  = "/lp2p/peers/1"
-	requestTimeout = 10 * time.Second // for a request and its answer
+	requestTimeout = 10 * time.Second // for the request line of a peer
 	minAskInterval = 5 * time.Second  // after the first answer of a peer; doubles up to maxAskInterval
 	maxAskInterval = 2 * time.Minute  // between requests to one peer, and how long its answer stays the same
 

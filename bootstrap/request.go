@@ -20,8 +20,6 @@ const maxRequestBytes = 4096
 // ask opens a stream to a connected peer, writes the request unless it is nil, and reads at most limit
 // bytes, which reply has written.
 func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, request []byte, limit int64) ([]byte, network.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	st, err := peerstream.Open(ctx, h, id, proto)
 	if err != nil {
 		return nil, nil, err
@@ -31,7 +29,7 @@ func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, reques
 }
 
 // reply writes a line and ends the stream.
-func reply(st network.Stream, line []byte) { peerstream.Reply(st, line, requestTimeout) }
+func reply(st network.Stream, line []byte) { peerstream.Reply(st, line) }
 
 // readLine reads the rest of a stream, which is one short line of canonical JSON.
 func readLine(st network.Stream, into any) error {

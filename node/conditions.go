@@ -33,6 +33,7 @@ func probes(n *Node) condition.Probes {
 		condition.Alone:                 n.cutOffAs(condition.Alone),
 		condition.RememberedUnreachable: n.cutOffAs(condition.RememberedUnreachable),
 		condition.Starting:              n.whyStarting,
+		condition.SlowLink:              n.whySlowLink,
 		condition.NoQuorum:              n.whyNoQuorum,
 		condition.DuplicateReported:     func() string { return n.connector.ReportedDuplicate() },
 		condition.CertificateExpiring:   withoutCertificate,
@@ -108,7 +109,7 @@ func describeCatchUp(state chainsync.State) string {
 
 func (n *Node) whyCatchingUp() string {
 	if sync := n.net.Sync(); sync.MustCatchUp() {
-		return describeCatchUp(sync)
+		return n.withSlowLink(describeCatchUp(sync))
 	}
 	return ""
 }
@@ -120,13 +121,9 @@ func (n *Node) whyFarBehind() string {
 		onTheWay = 2
 	}
 	if sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+onTheWay {
-		return catchingUpWith(sync.Target)
+		return n.catchingUpWith(sync.Target)
 	}
 	return ""
-}
-
-func catchingUpWith(height uint64) string {
-	return fmt.Sprintf("it is catching up with block %d", height)
 }
 
 // needsUpgrade returns why this program cannot follow its chain any more, or "" (protocol §10).

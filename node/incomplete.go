@@ -109,7 +109,7 @@ func (n *Node) whyPartial() string {
 	case 1:
 		return "its store is new, and no peer has sent the chain yet"
 	default:
-		return catchingUpWith(target)
+		return n.catchingUpWith(target)
 	}
 }
 

@@ -69,10 +69,11 @@ type Node struct {
 
 	clockPaths *clockpath.Finder // nil on a chain without slots
 
-	running    time.Time                  // since when Run runs, by the monotonic clock
-	hadPeer    atomic.Bool                // in this run
-	failedCall atomic.Pointer[failedCall] // the last roll call if it found no quorum, or nil
-	lastClock  atomic.Pointer[Clock]      // of the clockMonitor, or nil
+	running     time.Time                  // since when Run runs, by the monotonic clock
+	hadPeer     atomic.Bool                // in this run
+	failedCall  atomic.Pointer[failedCall] // the last roll call if it found no quorum, or nil
+	linkWasSlow atomic.Pointer[time.Time]  // when whySlowLink last found that, or nil
+	lastClock   atomic.Pointer[Clock]      // of the clockMonitor, or nil
 
 	ready     chan struct{} // closed once Run listens
 	lifetime  lifetime

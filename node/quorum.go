@@ -48,6 +48,9 @@ func (n *Node) callRoll(ctx context.Context) (code, why string) {
 		r.Current = true
 		r.Later = 0
 	}
+	if !r.Current && r.Later == 0 && n.whySlowLink() != "" { // The answers wait behind the blocks.
+		r.Later = n.net.Sync().Target
+	}
 	if !r.Current && r.Later == 0 {
 		why = fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
 		if ctx.Err() == nil {
@@ -59,7 +62,7 @@ func (n *Node) callRoll(ctx context.Context) (code, why string) {
 	if r.Current {
 		return "", ""
 	}
-	return condition.FarBehind.Row().Code, catchingUpWith(r.Later)
+	return condition.FarBehind.Row().Code, n.catchingUpWith(r.Later)
 }
 
 // repeatRollCalls repeats each roll call that has failed, until ctx ends.

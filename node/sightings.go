@@ -15,6 +15,12 @@ func findMissing(n *Node, validators []Validator) {
 		sightings[n.addresses.of(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.Handshaked && p.DisconnectedAt.IsZero()}
 	}
 	times := health.Timeline{Started: n.started, Waiting: waitingSince(n), Now: n.cfg.Now()}
+	// A node that waits for its link follows no votes, so its watch begins again afterwards.
+	if n.whySlowLink() != "" {
+		times.Started = times.Now
+	} else if at := n.linkWasSlow.Load(); at != nil {
+		times.Started = *at
+	}
 	for _, v := range validators {
 		if v.LastVote.After(times.NewestVote) {
 			times.NewestVote = v.LastVote

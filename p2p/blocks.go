@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -115,6 +116,10 @@ func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message
 	n.log.Debug("block received", "height", b.Height, "hash", b.Hash, "peer", from,
 		"bytes", len(b.Raw()), "since_timestamp", age, "decode", decode)
 	if err = n.ledger.CheckBlock(gossipSource(from), b); err != nil {
+		// The node's own chain may have moved on while the block arrived. A download that waits for it can still use it.
+		if errors.Is(err, chain.ErrPolicy) && decode >= downloads.Trial && n.rules.VerifyTransactions(b.Transactions) == nil {
+			g.recent.Add(b.Hash, b.Raw())
+		}
 		return err
 	}
 	m.ValidatorData = &checkedBlock{b, from}

@@ -177,6 +177,7 @@ func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.
 type wires struct {
 	FetchHashes func(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor,
 		visit func(block chain.Cursor, parent chain.Hash)) error
+	BusyLink func() *wiring.BusyLink
 }
 
 type wired = wiring.Wires[wires]

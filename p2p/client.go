@@ -18,6 +18,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -78,23 +80,11 @@ func (c client) AskStatus(ctx context.Context, p chainsync.Peer) (chain.Head, er
 	return theirs.head(), err
 }
 
-// AskHeaders asks for the headers after a locator, over the connection of the claim.
-func (c client) AskHeaders(ctx context.Context, p chainsync.Peer, locator []chain.Hash, take func([]byte) error) error {
-	request := headersRequest{Limit: chainsync.MaxHeaders, Locator: locator, Type: "headers"}
-	return c.ask(ctx, p.ID, p.Conn, request, chainsync.MaxHeaders, take)
-}
-
-// AskBlocks asks for blocks, over the connection of the claim.
-func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.Hash, take func([]byte) error) error {
-	request := blocksRequest{Hashes: hashes, Type: "blocks"}
-	return c.ask(ctx, p.ID, p.Conn, request, len(hashes), take)
-}
-
 // AskPool asks for the ids of the peer's pool.
 func (c client) AskPool(ctx context.Context, id peer.ID, ours []chain.Hash) (theirs []chain.Hash, err error) {
 	const maxLines = (chainsync.MaxPool + chainsync.MaxTransactions - 1) / chainsync.MaxTransactions
 	request := poolRequest{Digest: poolDigest(ours), Type: "pool"}
-	err = c.ask(ctx, id, nil, request, maxLines, func(raw []byte) error {
+	err = c.download(ctx, wantTransactions(id), nil, request, maxLines, func(raw []byte) error {
 		ids, err := parsePoolLine(raw)
 		if err != nil {
 			return reputation.Errorf(reputation.ReasonBadAnswer, "%w", err)
@@ -109,16 +99,48 @@ func (c client) AskPool(ctx context.Context, id peer.ID, ours []chain.Hash) (the
 // because a block has included them meanwhile.
 func (c client) AskTransactions(ctx context.Context, id peer.ID, ids []chain.Hash, take func([]byte) error) error {
 	request := transactionsRequest{Hashes: ids, Type: "transactions"}
-	return c.ask(ctx, id, nil, request, len(ids), take)
+	return c.download(ctx, wantTransactions(id), nil, request, len(ids), take)
+}
+
+func wantTransactions(id peer.ID) downloads.Want {
+	return downloads.Want{Kind: downloads.Transactions, Peer: id}
 }
 
 // ask sends a request, and again a few times if the peer is busy.
 func (c client) ask(ctx context.Context, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
+	return c.askFor(ctx, nil, id, over, request, maxLines, take)
+}
+
+// download is ask for an answer that may be large. It returns downloads.ErrGaveWay if another download comes first.
+func (c client) download(ctx context.Context, want downloads.Want, over network.Conn, request any, maxLines int, take func([]byte) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	d, err := c.n.downloads.Begin(want, func() { cancel(downloads.ErrGaveWay) })
+	if err != nil {
+		return err
+	}
+	defer d.End()
+	var refused error // by take, which counts even if the download gives way at that moment
+	err = c.askFor(ctx, d, want.Peer, over, request, maxLines, func(line []byte) error {
+		refused = take(line)
+		return refused
+	})
+	if err != nil && refused == nil && errors.Is(context.Cause(ctx), downloads.ErrGaveWay) {
+		err = downloads.ErrGaveWay
+	}
+	if bytes, took := d.Progress(); took >= downloads.Trial {
+		c.n.log.Debug("long download ended", "request", fmt.Sprintf("%T", request), "peer", want.Peer, "bytes", bytes, "took", took, "error", err)
+	}
+	return err
+}
+
+// askFor is ask, and counts the answer for a download unless that is nil.
+func (c client) askFor(ctx context.Context, d *downloads.Download, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
 	for tries := 1; ; tries++ {
 		if err := c.n.reputation.Limits(id).Asked.Wait(ctx); err != nil {
 			return fmt.Errorf("wait before a request: %w", errors.Join(ctx.Err(), err))
 		}
-		err := c.askOnce(ctx, id, over, request, maxLines, take)
+		err := c.askOnce(ctx, d, id, over, request, maxLines, take)
 		if err == nil || reputation.ReasonOf(err) != reputation.ReasonBusy || tries == 3 {
 			return err
 		}
@@ -126,10 +148,8 @@ func (c client) ask(ctx context.Context, id peer.ID, over network.Conn, request 
 	}
 }
 
-func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	proto, lineLimit, silence := protocol.ID(syncProtocol), maxBlockLine(c.n.rules), idleTimeout
+func (c client) askOnce(ctx context.Context, d *downloads.Download, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
+	proto, lineLimit, patience := protocol.ID(syncProtocol), maxBlockLine(c.n.rules), transfer.Silence
 	if supports(c.n.host, id, compressedProtocol) {
 		proto = compressedProtocol
 	}
@@ -137,19 +157,23 @@ func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, requ
 	case headersRequest, poolRequest:
 		lineLimit = maxLine
 	case blockTxsRequest:
-		silence = blockTxsTimeout
+		patience = blockTxsTimeout
 	case finality.Request:
 		proto, lineLimit = finalityProtocol, finality.MaxLineBytes
 	}
-	return c.withStream(ctx, id, over, proto, func(st deadlineStream) error {
-		st.silence = silence
+	return c.withStream(ctx, id, over, proto, func(st lineStream) error {
+		st.Patience = patience
 		if err := st.send(line(request)); err != nil {
 			return err
 		}
-		if proto == compressedProtocol {
-			return c.n.compression.decompress(st, func(r io.Reader) error { return readAnswer(r, maxLines, lineLimit, take) })
+		var answer io.Reader = st
+		if d != nil {
+			answer = downloadReader{d, st}
 		}
-		return readAnswer(st, maxLines, lineLimit, take)
+		if proto == compressedProtocol {
+			return c.n.compression.decompress(answer, func(r io.Reader) error { return readAnswer(r, maxLines, lineLimit, take) })
+		}
+		return readAnswer(answer, maxLines, lineLimit, take)
 	})
 }
 
@@ -184,7 +208,7 @@ func readAnswer(r io.Reader, maxLines, lineLimit int, take func([]byte) error) e
 }
 
 // withStream opens a stream and hands it to use. It resets the stream if ctx ends or use fails.
-func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, use func(deadlineStream) error) error {
+func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, use func(lineStream) error) error {
 	if c.n.lacks(id, proto) {
 		return fmt.Errorf("open %s: %w", proto, multistream.ErrNotSupported[protocol.ID]{Protos: []protocol.ID{proto}})
 	}
@@ -193,7 +217,7 @@ func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, p
 		c.n.noteUnsupported(id, proto, err)
 		return err
 	}
-	return useStream(ctx, st, func(st deadlineStream) error {
+	return useStream(ctx, st, func(st lineStream) error {
 		return c.n.safely(func() error { return use(st) })
 	})
 }

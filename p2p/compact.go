@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -19,7 +21,7 @@ const (
 	// maxOtherPeers is how many peers of the mesh are asked if the sender of a block does not
 	// send its transactions.
 	maxOtherPeers = 3
-	// blockTxsTimeout is how long each of them may be silent.
+	// blockTxsTimeout is how long each of them may withhold its answer.
 	blockTxsTimeout = 2 * time.Second
 )
 
@@ -35,7 +37,7 @@ func (g *gossip) rebuildBlock(ctx context.Context, from peer.ID, compact *chain.
 	others := without(n.Mesh(), from)
 	err := g.fetchBlockTxs(ctx, from, compact)
 	for _, id := range others[:min(len(others), maxOtherPeers)] {
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, downloads.ErrGaveWay) {
 			err = g.fetchBlockTxs(ctx, id, compact)
 		}
 	}
@@ -63,23 +65,42 @@ func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.Compact
 		return nil
 	}
 	request := blockTxsRequest{Block: b.Hash, Missing: bitmap.New(b.TxCount, missing), Type: "parts"}
+	want := downloads.Want{Kind: downloads.Blocks, Peer: id, Keys: []chain.Hash{b.Hash}}
+	want.IsNeedless = func() bool { return n.has(b.Hash) }
+	// The block's size is unknown, so this is the share of a full one, which compression halves.
+	want.HeadStart = int64(n.rules.Params.MaxBlockBytes / 2 * (b.TxCount - uint64(len(missing))) / b.TxCount)
 	got := 0
-	err := n.client.ask(ctx, id, nil, request, len(missing), func(line []byte) error {
+	began := time.Now()
+	var unpooled []*chain.Transaction
+	err := n.client.download(ctx, want, nil, request, len(missing), func(line []byte) error {
 		tx, err := n.rules.DecodeUnverified(line)
 		if err != nil {
 			return reputation.Errorf(reputation.ReasonBadAnswer, "transaction of block %s: %v", b.Hash, err) // which does not make the block invalid
 		}
 		b.Set(missing[got], tx)
 		got++
+		// A block that takes this long often comes too late. Its transactions must not cross the link again for the next one.
+		unpooled = append(unpooled, tx)
+		if time.Since(began) >= downloads.Trial {
+			g.keepTransactions(id, unpooled)
+			unpooled = nil
+		}
 		return nil
 	})
 	if err == nil && got < len(missing) {
 		return fmt.Errorf("peer %s sent %d of %d transactions of block %s", id, got, len(missing), b.Hash)
 	}
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, downloads.ErrGaveWay) {
 		n.reputation.ReportFailure(id, reputation.ReasonOf(err), err)
 	}
 	return err
+}
+
+// keepTransactions adds transactions of a block to the pool. It does not relay them, because the peers are getting that block too.
+func (g *gossip) keepTransactions(from peer.ID, txs []*chain.Transaction) {
+	if g.n.rules.VerifyTransactions(txs) == nil { // Otherwise the check of the block finds who is to blame.
+		g.n.txRelay.batches().AddEach(gossipSource(from), txs) // What the pool refuses is still part of the block.
+	}
 }
 
 // blockTxs returns the transactions of a block that a peer asks for, in their order. There are

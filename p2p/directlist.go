@@ -47,7 +47,7 @@ func readDirectList(r io.Reader) (votefilter.List, error) {
 
 // serveDirectList replaces the list of a peer, and offers the votes that the peer may be waiting for. After an
 // invalid list, the peer gets all votes.
-func serveDirectList(_ context.Context, r *remote, st deadlineStream) error {
+func serveDirectList(_ context.Context, r *remote, st lineStream) error {
 	if !r.n.reputation.Limits(r.ID).Statuses.Allow() {
 		r.refuse("lists of validators")
 		return errors.New("too many lists of validators")
@@ -76,7 +76,7 @@ func (n filterNetwork) Peer(id peer.ID) *votefilter.Peer {
 }
 
 func (n filterNetwork) SendList(ctx context.Context, id peer.ID, list votefilter.List) (over network.Conn) {
-	err := n.client.withStream(ctx, id, nil, directProtocol, func(st deadlineStream) error {
+	err := n.client.withStream(ctx, id, nil, directProtocol, func(st lineStream) error {
 		if err := st.send(line(list)); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package p2p
 import (
 	"context"
 	"errors"
-	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -26,9 +25,6 @@ type Finality interface {
 	// final. If the claim is new, CatchUp asks the peer for the proof.
 	CatchUp(ctx context.Context, from peer.ID, seq uint64, final chain.Cursor)
 }
-
-// finalityTimeout limits a request. A peer that needs longer is paused like one that is silent.
-const finalityTimeout = 10 * time.Second
 
 // finalityRequest is a request line of /lp2p/finality/1.
 type finalityRequest []byte
@@ -54,9 +50,7 @@ func voteMessage(data []byte) *pb.Message { return &pb.Message{Topic: new(topicF
 // AskFinality asks a peer for votes and certificates. take gets each line of the answer, and
 // returns an error if the line is not valid.
 func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.Request, take func(line []byte) error) error {
-	asking, cancel := context.WithTimeout(ctx, finalityTimeout)
-	defer cancel()
-	err := n.client.ask(asking, id, nil, request, finality.MaxLines, func(line []byte) error {
+	err := n.client.ask(ctx, id, nil, request, finality.MaxLines, func(line []byte) error {
 		if err := take(line); err != nil {
 			return reputation.Errorf(reasonOfRefused(line, err), "%w", err)
 		}
@@ -83,8 +77,6 @@ func reasonOfRefused(raw []byte, err error) reputation.Reason {
 // error, it returns those that have arrived. Only a malformed answer counts against the peer,
 // because earlier releases refuse the request.
 func (n *Network) AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) (certificates []*chain.Certificate, err error) {
-	ctx, cancel := context.WithTimeout(ctx, finalityTimeout)
-	defer cancel()
 	if err := n.reputation.Limits(id).Asked.Wait(ctx); err != nil {
 		return nil, err
 	}
@@ -96,7 +88,7 @@ func (n *Network) AskCertificates(ctx context.Context, id peer.ID, request final
 		certificates = append(certificates, l.Certificate)
 		return nil
 	}
-	err = n.client.withStream(ctx, id, nil, finalityProtocol, func(st deadlineStream) error {
+	err = n.client.withStream(ctx, id, nil, finalityProtocol, func(st lineStream) error {
 		if err := st.send(line(request)); err != nil {
 			return err
 		}

@@ -120,7 +120,10 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	if g.voteFilter != nil {
 		rewriters = []frames.Rewriter{g.voteFilter, g.translator}
 	}
-	h := frames.Rewrite(n.host, rewriters...)
+	if n.cfg.Finality != nil {
+		rewriters = append(rewriters, directVotesOnly{n})
+	}
+	h := frames.Rewrite(patientHost{n.host}, rewriters...)
 	g.topics = map[string]*topic{
 		topicBlocks: {
 			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),

@@ -21,12 +21,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -68,9 +68,9 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		libp2p.NoListenAddrs,
 		libp2p.WithDialTimeout(dialTimeout),
 		libp2p.Ping(true),
-		// Not TLS, whose certificates have dates: nodes whose clocks differ by more than an
+		// Noise and not TLS, whose certificates have dates: nodes whose clocks differ by more than an
 		// hour could not connect, and so not find out why.
-		libp2p.Security(noise.ID, noise.New),
+		peerlink.Security(),
 		libp2p.NoTransports,
 		libp2p.Transport(refused.newTCP),
 		// A remembered peer or a record of DNS may need any transport, whatever the settings name.
@@ -101,7 +101,7 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 	opts = append(opts, cfg.Options...)
 	var h host.Host
 	err := withSigner(cfg.Key, func() error {
-		made, err := libp2p.New(append(opts, managers(&cfg))...)
+		made, err := libp2p.New(append(opts, managers(&cfg), pacedMuxer)...)
 		if err != nil {
 			return fmt.Errorf("make libp2p host: %w", err)
 		}
@@ -292,6 +292,14 @@ func managers(c *HostConfig) libp2p.Option {
 		}
 		return nil
 	}
+}
+
+// pacedMuxer adds the muxer of package peerlink, unless Options contained another.
+func pacedMuxer(cfg *libp2p.Config) error {
+	if len(cfg.Muxers) > 0 {
+		return nil
+	}
+	return cfg.Apply(peerlink.Muxer())
 }
 
 // pruner is libp2p's connection manager. It also reports the peers that it disconnects:

@@ -28,6 +28,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -117,6 +118,7 @@ type Network struct {
 	gossip  *gossip
 	txRelay *txRelay
 
+	downloads   downloads.Table
 	branchTurns branchTurns
 	outdated    outdatedCheck
 	compression compression
@@ -163,6 +165,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 	}
 	wiring.Of(&n.wired).FetchHashes = n.fetchHashes
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
+	wiring.Of(&n.wired).BusyLink = client{n}.BusyLink
 	n.outdated.n = n
 	n.poolIDs = &cachedIDs{Pool: pool, ledger: l}
 	n.sync = chainsync.New(l, n.poolIDs, n.client, chainsync.Config{

@@ -79,6 +79,9 @@ func (g *gossip) awaitStored(ctx context.Context, hash chain.Hash) bool {
 // round trip. It fetches one parent at a time from each known peer, and one from all others
 // together, so that orphans cannot occupy all validators.
 func (g *gossip) fetchParent(ctx context.Context, from peer.ID, h *chain.Header) {
+	if g.n.client.IsSlow(from) {
+		return // The parent would not arrive in time, and sync fetches it anyway.
+	}
 	var group peer.ID
 	if g.n.isKnown(from) {
 		group = from

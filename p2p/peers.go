@@ -59,11 +59,12 @@ type remote struct {
 	Peer
 	n        *Network
 	conns    []network.Conn
-	clock    time.Time    // what its clock said
-	timed    time.Time    // when that was, by the monotonic clock; zero: not yet known
-	heard    time.Time    // when it last opened a status exchange, by the monotonic clock
-	observed ma.Multiaddr // from which it sees this node's connection; nil: not yet known
-	relayed  uint64       // height of a block that it has relayed, and that this node could not add
+	clock    time.Time     // what its clock said
+	timed    time.Time     // when that was, by the monotonic clock; zero: not yet known
+	timedIn  time.Duration // how long the exchange took that has measured clock
+	heard    time.Time     // when it last opened a status exchange, by the monotonic clock
+	observed ma.Multiaddr  // from which it sees this node's connection; nil: not yet known
+	relayed  uint64        // height of a block that it has relayed, and that this node could not add
 
 	subscriptions subscriptions
 	hasGossip     atomic.Bool // GossipSub has a stream to it, or streamClosed will ask for one
@@ -71,6 +72,7 @@ type remote struct {
 
 	votes votefilter.Peer
 
+	claims  chan claim         // holds one, for checkClaims
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs
 }
@@ -194,7 +196,7 @@ func (n *Network) connected(_ network.Network, c network.Conn) {
 	defer n.mu.Unlock()
 	r := n.remotes[c.RemotePeer()]
 	if r == nil {
-		r = &remote{n: n, refresh: make(chan struct{}, 1)}
+		r = &remote{n: n, refresh: make(chan struct{}, 1), claims: make(chan claim, 1)}
 		r.Peer = Peer{ID: c.RemotePeer(), Direction: inbound, Connected: n.cfg.Now()}
 		if c.Stat().Direction == network.DirOutbound {
 			r.Direction = outbound

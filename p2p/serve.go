@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -40,7 +39,8 @@ const (
 	minReadRate = 64_000
 	slowFor     = 10 * time.Minute
 
-	writeBytes = 16 << 10 // written at a time, so that a slow reader of a large block does not time out
+	// requestTimeout is how long a peer may take for its request line.
+	requestTimeout = 10 * time.Second
 )
 
 // server answers the streams that peers open.
@@ -74,21 +74,19 @@ func (s *server) close() {
 
 // handle sets the handler of a protocol. An error or a panic of serve ends only the stream. When
 // ctx ends, so do all streams.
-func (s *server) handle(ctx context.Context, proto protocol.ID, serve func(context.Context, *remote, deadlineStream) error) {
+func (s *server) handle(ctx context.Context, proto protocol.ID, serve func(context.Context, *remote, lineStream) error) {
 	s.n.host.SetStreamHandler(proto, func(st network.Stream) {
 		if !s.admit() {
 			_ = st.Reset()
 			return
 		}
 		defer s.handlers.Done()
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
 		r := s.n.remote(st.Conn().RemotePeer())
 		if r == nil || ctx.Err() != nil { // the peer has just disconnected, or the network is closed
 			_ = st.Reset()
 			return
 		}
-		err := useStream(ctx, st, func(st deadlineStream) error {
+		err := useStream(ctx, st, func(st lineStream) error {
 			return s.n.safely(func() error { return serve(ctx, r, st) })
 		})
 		if err != nil {
@@ -98,12 +96,12 @@ func (s *server) handle(ctx context.Context, proto protocol.ID, serve func(conte
 }
 
 // serveRequest answers one request of /lp2p/sync/1 or /lp2p/finality/1 (protocol §8, §12.7).
-func (s *server) serveRequest(_ context.Context, r *remote, st deadlineStream) error {
-	stream := &syncStream{deadlineStream: st, peer: r.ID, inbound: r.Direction == inbound}
+func (s *server) serveRequest(ctx context.Context, r *remote, st lineStream) error {
+	stream := &syncStream{lineStream: st, peer: r.ID, inbound: r.Direction == inbound}
 	s.slots.enter(stream)
 	defer s.slots.leave(stream)
 	// The timeout counts for the request as a whole, not for each read.
-	late := time.AfterFunc(idleTimeout, func() { _ = st.Reset() })
+	late := time.AfterFunc(requestTimeout, func() { _ = st.Reset() })
 	raw, err := readLine(bufio.NewReaderSize(st, 512), maxLine) // most requests are short
 	late.Stop()
 	if err != nil {
@@ -116,13 +114,13 @@ func (s *server) serveRequest(_ context.Context, r *remote, st deadlineStream) e
 		return fmt.Errorf("read request: %w", err)
 	}
 	if st.Protocol() == compressedProtocol {
-		return s.n.compression.compress(stream, func(out io.Writer) error { return s.respond(r, stream, out, raw) })
+		return s.n.compression.compress(stream, func(out io.Writer) error { return s.respond(ctx, r, stream, out, raw) })
 	}
-	return s.respond(r, stream, stream, raw)
+	return s.respond(ctx, r, stream, stream, raw)
 }
 
 // respond writes an answer or a refusal to out, which leads to the stream.
-func (s *server) respond(r *remote, stream *syncStream, out io.Writer, raw []byte) (err error) {
+func (s *server) respond(ctx context.Context, r *remote, stream *syncStream, out io.Writer, raw []byte) (err error) {
 	var request any = finalityRequest(raw)
 	if stream.Protocol() != finalityProtocol {
 		request, err = parseRequest(raw)
@@ -133,9 +131,14 @@ func (s *server) respond(r *remote, stream *syncStream, out io.Writer, raw []byt
 		return writeRefusal(out, tooMany)
 	case err != nil:
 		return writeRefusal(out, err.Error())
+	case mayBeLarge(request) && !s.awaitUplink(ctx, stream):
+		return writeRefusal(out, tooMany+" for this node's link")
 	case !s.slots.serve(stream):
 		r.refuse(tooMany + " at a time")
 		return writeRefusal(out, tooMany+" at a time")
+	}
+	if mayBeLarge(request) {
+		defer s.shareUplink(stream)()
 	}
 	a := &answer{out: newWriter(out)}
 	defer freeWriter(a.out)
@@ -228,31 +231,19 @@ func writeRefusal(out io.Writer, text string) error {
 	return err
 }
 
-// syncStream is an inbound sync stream that counts the bytes written to it.
+// syncStream is an inbound sync stream.
 type syncStream struct {
-	deadlineStream
+	lineStream
 	peer    peer.ID
-	inbound bool         // the peer dialled this node
-	since   time.Time    // of its slot; guarded by the slots' mu
-	sent    atomic.Int64 // bytes written
-}
-
-// Write implements io.Writer.
-func (s *syncStream) Write(b []byte) (written int, err error) {
-	for len(b) > 0 && err == nil {
-		var count int
-		count, err = s.deadlineStream.Write(b[:min(len(b), writeBytes)])
-		s.sent.Add(int64(count))
-		written, b = written+count, b[count:]
-	}
-	return written, err
+	inbound bool      // the peer dialled this node
+	since   time.Time // of its slot; guarded by the slots' mu
 }
 
 // isSlow reports whether the peer had its slot for slowAfter and has read less than
 // minReadRate since. The caller holds the slots' mu.
 func (s *syncStream) isSlow(now time.Time) bool {
 	age := now.Sub(s.since)
-	return age > slowAfter && float64(s.sent.Load()) < minReadRate*age.Seconds()
+	return age > slowAfter && float64(s.Moved()) < minReadRate*age.Seconds()
 }
 
 // slots limits how many sync streams are open at a time. If there are too many, it closes

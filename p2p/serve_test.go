@@ -17,6 +17,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -72,16 +74,25 @@ type idleStream struct {
 	resets *atomic.Int32
 }
 
+func (idleStream) Conn() network.Conn          { return plainConn{} }
+func (idleStream) Write(b []byte) (int, error) { return len(b), nil }
+
+// plainConn is a connection about which nothing is known.
+type plainConn struct{ network.Conn }
+
+func (plainConn) As(any) bool { return false }
+
 func (s idleStream) Reset() error {
 	s.resets.Add(1)
 	return nil
 }
 
 func newSyncStream(id string, inbound bool) *syncStream {
-	return &syncStream{deadlineStream: deadlineStream{Stream: idleStream{resets: new(atomic.Int32)}}, peer: peer.ID(id), inbound: inbound}
+	idle := peerstream.Guard(idleStream{resets: new(atomic.Int32)})
+	return &syncStream{lineStream: lineStream{idle}, peer: peer.ID(id), inbound: inbound}
 }
 
-func (s *syncStream) resets() int32 { return s.Stream.(idleStream).resets.Load() }
+func (s *syncStream) resets() int32 { return s.Stream.Stream.(idleStream).resets.Load() }
 
 func TestOldestSilentStreamsAreClosedForNewOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -113,13 +124,13 @@ func TestSlowReaderLosesItsSlot(t *testing.T) {
 			for range 10 {
 				time.Sleep(time.Second)
 				for _, st := range streams {
-					st.sent.Add(bytes)
+					must(st.Write(make([]byte, bytes)))
 				}
 			}
 		}
 		quick := newSyncStream("quick", true)
 		s.serve(quick)
-		quick.sent.Add(100 * minReadRate)
+		must(quick.Write(make([]byte, 100*minReadRate)))
 		var slow []*syncStream
 		for i := range maxInboundSlots - 1 {
 			st := newSyncStream(fmt.Sprint("slow", i/slotsPerPeer), true)
@@ -179,16 +190,16 @@ func TestStalledReaderLosesItsSlot(t *testing.T) {
 			return len(a.server.slots.served)
 		}
 		await(t, "the stream to get a slot", func() bool { return served() == 1 })
-		awaitWithin(t, idleTimeout+time.Second, "the stream to lose its slot", func() bool { return served() == 0 })
+		awaitWithin(t, transfer.Allowance(1<<20), "the stream to lose its slot", func() bool { return served() == 0 })
 	})
 }
 
-func TestAnswerThatIsNeverIdleEndsAtItsDeadline(t *testing.T) {
+func TestAnswerThatIsNeverIdleEndsBelowTheFloor(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
 		a, b := start(t, newMemory(rules), nil), newTestHost(t)
-		a.server.handle(t.Context(), "/slow", func(_ context.Context, _ *remote, st deadlineStream) (err error) {
-			for end := time.Now().Add(2 * requestTimeout); err == nil && time.Now().Before(end); time.Sleep(time.Second) {
+		a.server.handle(t.Context(), "/slow", func(_ context.Context, _ *remote, st lineStream) (err error) {
+			for end := time.Now().Add(2 * transfer.Grace); err == nil && time.Now().Before(end); time.Sleep(time.Second) {
 				_, err = st.Write([]byte("\n"))
 			}
 			return err
@@ -199,8 +210,8 @@ func TestAnswerThatIsNeverIdleEndsAtItsDeadline(t *testing.T) {
 		}
 		began := time.Now()
 		_, err := io.Copy(io.Discard, must(b.NewStream(t.Context(), a.host.ID(), "/slow")))
-		if took := time.Since(began).Round(time.Second); err == nil || took != requestTimeout {
-			t.Errorf("got %v after %s, want a reset after %s", err, took, requestTimeout)
+		if took := time.Since(began).Round(time.Second); err == nil || took.Truncate(5*time.Second) != transfer.Grace {
+			t.Errorf("got %v after %s, want a reset just after %s", err, took, transfer.Grace)
 		}
 		time.Sleep(2 * time.Second) // until the handler has returned
 	})
@@ -247,7 +258,7 @@ func TestPeerOverItsRateIsRefused(t *testing.T) {
 
 // askForHeaders returns how many headers b sends.
 func (a *testNode) askForHeaders(ctx context.Context, b *testNode) (headers int, err error) {
-	err = a.client.askOnce(ctx, b.host.ID(), nil, headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"},
+	err = a.client.askOnce(ctx, nil, b.host.ID(), nil, headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"},
 		chainsync.MaxHeaders, func([]byte) error { headers++; return nil })
 	return headers, err
 }
@@ -296,8 +307,8 @@ func TestEveryRequestHasADeadline(t *testing.T) {
 		await(t, "a handshake", func() bool { return b.peer(a).Handshaked })
 		began := time.Now()
 		_, err := b.askForHeaders(t.Context(), a)
-		if took := time.Since(began); took != requestTimeout || reputation.ReasonOf(err) != reputation.ReasonStalled {
-			t.Errorf("want the request to time out after %s, got %v after %s", requestTimeout, err, took)
+		if took := time.Since(began); took.Truncate(5*time.Second) != transfer.Grace || reputation.ReasonOf(err) != reputation.ReasonStalled {
+			t.Errorf("want the request to time out after %s, got %v after %s", transfer.Grace, err, took)
 		}
 		await(t, "sync to pause the peer", func() bool { return b.peer(a).PauseReason == reputation.ReasonStalled })
 	})
@@ -315,7 +326,7 @@ func TestCloseWaitsForAHandlerWhileVirtualTimePasses(t *testing.T) {
 		const slowProtocol = "/test/slow"
 		began := make(chan struct{})
 		var ended atomic.Bool
-		a.server.handle(t.Context(), slowProtocol, func(context.Context, *remote, deadlineStream) error {
+		a.server.handle(t.Context(), slowProtocol, func(context.Context, *remote, lineStream) error {
 			close(began)
 			time.Sleep(time.Second)
 			ended.Store(true)

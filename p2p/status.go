@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -20,10 +21,11 @@ import (
 )
 
 const (
-	statusInterval   = 10 * time.Second // between status exchanges, which also show that a peer is alive
-	maxAskPause      = 40 * time.Second // for which a node relies on the exchanges that a peer opens
-	statusTimeout    = 5 * time.Second
-	handshakeTimeout = 3 * time.Second // for which a request of a new peer waits for the peer's status
+	statusInterval   = 10 * time.Second       // between status exchanges, which also show that a peer is alive
+	maxAskPause      = 40 * time.Second       // for which a node relies on the exchanges that a peer opens
+	statusTimeout    = 5 * time.Second        // for which a peer may withhold its status, or the proof of its claim
+	maxClockQueue    = 250 * time.Millisecond // by which an exchange may be slower than the last one, and still measure a clock
+	handshakeTimeout = 3 * time.Second        // for which a request of a new peer waits for the peer's status
 )
 
 // watchNewPeers starts watch for each peer that has connected since the last call.
@@ -35,13 +37,16 @@ func (n *Network) watchNewPeers(ctx context.Context, tasks *sync.WaitGroup) {
 			connected, cancel := context.WithCancel(ctx)
 			r.cancel = cancel
 			tasks.Go(func() { r.watch(connected, tasks) })
+			if n.cfg.Finality != nil {
+				tasks.Go(func() { r.checkClaims(connected) })
+			}
 		}
 	}
 }
 
 // watch exchanges statuses with a peer while it is connected: at once, regularly, and after
-// refreshStatus. It disconnects the peer after two failures in a row, and if the peer has another
-// genesis.
+// refreshStatus. It disconnects the peer if it is silent, after two other failures in a row, and if the peer has
+// another genesis.
 func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 	n := r.n
 	if n.reputation.IsBanned(r.ID) { // it connected while it was being banned
@@ -72,9 +77,12 @@ func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 			}
 			startPulling()
 			r.ensureGossip()
+		case errors.Is(err, peerstream.ErrTooSlow) && n.isHandshaked(r.ID):
+			// If a link has just become slow, the exchange can wait for minutes behind what was already on its way.
 		default:
 			n.log.Debug("status exchange failed", "peer", r.ID, "error", err)
-			if failures++; failures == 2 {
+			failures++
+			if failures == 2 || errors.Is(err, peerstream.ErrSilent) {
 				reason := reputation.ReasonNoAnswer
 				if errors.Is(err, errStatus) {
 					reason = reputation.ReasonBadStatus
@@ -157,16 +165,15 @@ func ownStatus(n *Network) []byte {
 // nil.
 func (r *remote) askStatus(ctx context.Context, over network.Conn) (theirs status, err error) {
 	n := r.n
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	err = n.client.withStream(ctx, r.ID, over, statusProtocol, func(st deadlineStream) error {
+	err = n.client.withStream(ctx, r.ID, over, statusProtocol, func(st lineStream) error {
+		st.Patience = statusTimeout
 		sent := time.Now()
 		if theirs, err = exchangeStatus(st, ownStatus(n)); err != nil {
 			return err
 		}
 		took := time.Since(sent)
 		if n.cfg.Finality != nil && theirs.Final != nil && theirs.Genesis == n.rules.Genesis().Hash {
-			n.cfg.Finality.CatchUp(ctx, r.ID, theirs.Final.Seq, theirs.head().Final)
+			r.awaitProof(ctx, theirs, statusTimeout-took)
 		}
 		r.setStatus(st.Conn(), theirs, sent, took)
 		return nil
@@ -174,11 +181,45 @@ func (r *remote) askStatus(ctx context.Context, over network.Conn) (theirs statu
 	return theirs, err
 }
 
+// claim is a peer's claim of a final block, which waits for its proof.
+type claim struct {
+	seq     uint64
+	final   chain.Cursor
+	checked chan struct{}
+}
+
+// awaitProof lets checkClaims fetch the proof of a status, and waits for that for a time at most. On a slow link, the
+// blocks of the proof take longer than a status may, and go on arriving.
+func (r *remote) awaitProof(ctx context.Context, theirs status, atMost time.Duration) {
+	c := claim{theirs.Final.Seq, theirs.head().Final, make(chan struct{})}
+	select {
+	case r.claims <- c:
+		sleep(ctx, atMost, c.checked)
+	default: // An earlier claim still waits for its turn.
+	}
+}
+
+// checkClaims passes the claims of a peer to Finality one at a time, until ctx ends.
+func (r *remote) checkClaims(ctx context.Context) {
+	for {
+		select {
+		case c := <-r.claims:
+			_ = r.n.safely(func() error { // which logs a panic
+				r.n.cfg.Finality.CatchUp(ctx, r.ID, c.seq, c.final)
+				return nil
+			})
+			close(c.checked)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // AskFinalHeight asks a connected peer for the height of its last final block now. If that is
 // above this node's, the node begins to catch up.
 func (n *Network) AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error) {
 	var theirs status
-	err := n.client.withStream(ctx, id, nil, statusProtocol, func(st deadlineStream) (err error) {
+	err := n.client.withStream(ctx, id, nil, statusProtocol, func(st lineStream) (err error) {
 		theirs, err = exchangeStatus(st, ownStatus(n))
 		return err
 	})
@@ -194,8 +235,9 @@ func (n *Network) AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error
 }
 
 // serveStatus answers a status exchange that a peer has opened.
-func serveStatus(_ context.Context, r *remote, st deadlineStream) error {
+func serveStatus(_ context.Context, r *remote, st lineStream) error {
 	n := r.n
+	defer time.AfterFunc(requestTimeout, func() { _ = st.Reset() }).Stop()
 	if !n.reputation.Limits(r.ID).Statuses.Allow() {
 		r.refuse("status exchanges")
 		return errors.New("too many status exchanges")
@@ -212,7 +254,7 @@ func serveStatus(_ context.Context, r *remote, st deadlineStream) error {
 var errStatus = errors.New("bad status")
 
 // exchangeStatus sends a status line and reads the other side's.
-func exchangeStatus(st deadlineStream, ours []byte) (status, error) {
+func exchangeStatus(st lineStream, ours []byte) (status, error) {
 	if err := st.send(ours); err != nil {
 		return status{}, err
 	}
@@ -220,7 +262,7 @@ func exchangeStatus(st deadlineStream, ours []byte) (status, error) {
 }
 
 // readStatus reads one line and nothing after it.
-func readStatus(st deadlineStream) (status, error) {
+func readStatus(st io.Reader) (status, error) {
 	in := bufio.NewReaderSize(st, 1024) // more than any valid status
 	raw, err := readLine(in, maxLine)
 	if err != nil && !errors.Is(err, errLongLine) {
@@ -270,13 +312,26 @@ func (r *remote) setStatus(over network.Conn, theirs status, sent time.Time, too
 	}
 	if !sent.IsZero() {
 		r.Latency = took
-		r.clock, r.timed = time.UnixMilli(int64(theirs.Time)), sent.Add(took/2)
+		r.measureClock(time.UnixMilli(int64(theirs.Time)), sent, took)
 	} else if told := time.UnixMilli(int64(theirs.Time)); told.Sub(r.clock.Add(time.Since(r.timed))).Abs() < time.Second {
 		r.heard = time.Now() // otherwise its clock has changed, which only this node's own exchange can measure
 	}
 	if joined {
 		n.log.Info("peer connected", "peer", r.ID, "addr", r.Addr, "direction", r.Direction, "agent", r.Agent, "height", theirs.Height)
 	}
+}
+
+// measureClock takes the time that a peer has told in an exchange. The peer read its clock at some moment of the
+// exchange, so one that has waited in a queue shows little. It counts only if it contradicts a better one. The caller holds mu.
+func (r *remote) measureClock(told, sent time.Time, took time.Duration) {
+	middle := sent.Add(took / 2)
+	hasQueued := !r.timed.IsZero() && took > r.timedIn+maxClockQueue
+	if hasQueued && told.Sub(r.clock.Add(middle.Sub(r.timed))).Abs() <= (took+r.timedIn)/2 {
+		return
+	}
+	r.clock = told
+	r.timed = middle
+	r.timedIn = took
 }
 
 // refuseGenesis records that a peer is on another chain, and logs it once. watch then disconnects
@@ -349,7 +404,7 @@ func AnswerStatus(h host.Host, genesis chain.Hash, agent string) {
 // exchangeEmptyStatus completes the status of a chain without blocks, exchanges it and ends the stream.
 func exchangeEmptyStatus(ctx context.Context, st network.Stream, ours status) (theirs status, err error) {
 	ours.Tip, ours.Time = ours.Genesis, uint64(time.Now().UnixMilli())
-	err = useStream(ctx, st, func(st deadlineStream) error {
+	err = useStream(ctx, st, func(st lineStream) error {
 		theirs, err = exchangeStatus(st, line(ours))
 		return err
 	})

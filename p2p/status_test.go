@@ -24,7 +24,7 @@ func startPair(t *testing.T, options ...func(*Config)) (low, high *testNode) {
 // countStatuses counts the exchanges that a answers from now on.
 func (a *testNode) countStatuses(t *testing.T) *atomic.Int32 {
 	var count atomic.Int32
-	a.server.handle(t.Context(), statusProtocol, func(ctx context.Context, r *remote, st deadlineStream) error {
+	a.server.handle(t.Context(), statusProtocol, func(ctx context.Context, r *remote, st lineStream) error {
 		count.Add(1)
 		return serveStatus(ctx, r, st)
 	})
@@ -46,7 +46,7 @@ func TestNodeAsksWhenItsPeerFallsSilent(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		low, high := startPair(t)
 		low.host.SetStreamHandler(statusProtocol, func(st network.Stream) { // low hears nothing, and high is content
-			_ = useStream(t.Context(), st, func(st deadlineStream) error {
+			_ = useStream(t.Context(), st, func(st lineStream) error {
 				_, err := exchangeStatus(st, ownStatus(low.Network))
 				return err
 			})

@@ -18,46 +18,26 @@ import (
 )
 
 const (
-	idleTimeout    = 10 * time.Second // of silence, after which a stream fails (protocol §8)
-	requestTimeout = time.Minute      // for a request and its answer
-	retryDelay     = time.Second      // after a stream has failed
+	retryDelay = time.Second // after a stream has failed
 
 	bufferBytes = 16 << 10
 	maxWindow   = 256 << 10 // bytes of a compressed answer that its rest may refer to (protocol §8)
 )
 
 // useStream calls use and closes the stream. It resets the stream if ctx ends or use fails.
-func useStream(ctx context.Context, st network.Stream, use func(deadlineStream) error) error {
-	err := peerstream.Use(ctx, st, func() error { return use(deadlineStream{st, idleTimeout}) })
+func useStream(ctx context.Context, st network.Stream, use func(lineStream) error) error {
+	err := peerstream.Use(ctx, st, func() error { return use(lineStream{peerstream.Guard(st)}) })
 	if err != nil {
 		return errors.Join(ctx.Err(), err)
 	}
 	return nil
 }
 
-// deadlineStream renews the deadline before each Read and Write, so that the stream fails
-// after so much silence.
-type deadlineStream struct {
-	network.Stream
-	silence time.Duration
-}
-
-func (s deadlineStream) Read(b []byte) (int, error) {
-	if err := s.SetReadDeadline(time.Now().Add(s.silence)); err != nil {
-		return 0, err
-	}
-	return s.Stream.Read(b)
-}
-
-func (s deadlineStream) Write(b []byte) (int, error) {
-	if err := s.SetWriteDeadline(time.Now().Add(s.silence)); err != nil {
-		return 0, err
-	}
-	return s.Stream.Write(b)
-}
+// lineStream is a stream of one of this package's protocols. It ends by the rule of package transfer.
+type lineStream struct{ *peerstream.Stream }
 
 // send writes one line and ends this side of the stream.
-func (s deadlineStream) send(line []byte) error {
+func (s lineStream) send(line []byte) error {
 	if _, err := s.Write(line); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
@@ -115,6 +95,12 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 		}
 		parts = append(parts, bytes.Clone(part))
 	}
+}
+
+// hasLine reports whether a whole line can be read without waiting.
+func hasLine(r *bufio.Reader) bool {
+	ahead, _ := r.Peek(r.Buffered()) // cannot fail
+	return bytes.IndexByte(ahead, '\n') >= 0
 }
 
 // maxLineBuffer limits the memory that a stream keeps for readLineInto.
@@ -194,7 +180,7 @@ func (c *compression) decompress(in io.Reader, read func(io.Reader) error) error
 	defer c.decompressors.Put(d)
 	defer func() { _ = d.Reset(nil) }() // always nil
 	compressed, plain := &trackedReader{Reader: buffered}, &trackedReader{Reader: d}
-	if err := d.Reset(compressed); err != nil {
+	if err := d.Reset(unpadded{compressed, plain}); err != nil {
 		return fmt.Errorf("decompress: %w", err)
 	}
 	err := read(plain)
@@ -204,14 +190,27 @@ func (c *compression) decompress(in io.Reader, read func(io.Reader) error) error
 	return err
 }
 
-// trackedReader remembers why reading has failed.
+// unpadded reads compressed data, and fails if that is much longer than what it stands for. A peer could otherwise
+// send empty frames for ever, at a rate above the floor.
+type unpadded struct{ compressed, plain *trackedReader }
+
+func (u unpadded) Read(b []byte) (int, error) {
+	if u.compressed.bytes > u.plain.bytes+u.plain.bytes/8+maxWindow {
+		return 0, errors.New("it is longer than its content")
+	}
+	return u.compressed.Read(b)
+}
+
+// trackedReader counts the bytes that it reads, and remembers why reading has failed.
 type trackedReader struct {
 	io.Reader
-	err error // never io.EOF
+	err   error // never io.EOF
+	bytes int
 }
 
 func (r *trackedReader) Read(b []byte) (int, error) {
 	n, err := r.Reader.Read(b)
+	r.bytes += n
 	if err != nil && !errors.Is(err, io.EOF) {
 		r.err = err
 	}

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -37,6 +39,8 @@ const (
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
 	// streams to several peers, and the network does not fall apart.
 	duplicateLifetime = time.Second
+	// maxLifetime is how long a stream takes new transactions at most.
+	maxLifetime = time.Minute
 )
 
 // txRelay sends and receives transactions over /lp2p/transactions/1.
@@ -46,9 +50,12 @@ type txRelay struct {
 	mu       sync.Mutex
 	outboxes []*outbox                    // guarded by mu; one for each stream, oldest first
 	inFlight map[chain.Hash]chan struct{} // guarded by mu; received and not yet added, with a channel that closes then
+	paused   map[peer.ID]time.Time        // guarded by mu; peers whose link is full, and until when they want no relayed transactions
 }
 
-func newTxRelay(n *Network) *txRelay { return &txRelay{n: n, inFlight: map[chain.Hash]chan struct{}{}} }
+func newTxRelay(n *Network) *txRelay {
+	return &txRelay{n: n, inFlight: map[chain.Hash]chan struct{}{}, paused: map[peer.ID]time.Time{}}
+}
 
 // PublishTransaction sends a transaction that the ledger has accepted to the peers.
 func (n *Network) PublishTransaction(tx *chain.Transaction) {
@@ -71,8 +78,11 @@ func (t *txRelay) broadcast(from peer.ID, txs ...*chain.Transaction) {
 }
 
 // queue adds transactions to an outbox, and returns how many old ones that dropped. Of two peers, the one
-// with the lower id holds back what it relays.
+// with the lower id holds back what it relays. The caller holds mu.
 func (t *txRelay) queue(box *outbox, from peer.ID, txs []*chain.Transaction) (unsent int) {
+	if until, isPaused := t.paused[box.peer]; isPaused && from != "" && time.Now().Before(until) {
+		return len(txs)
+	}
 	if from != "" && t.n.host.ID() < box.peer {
 		return box.addLater(txs, time.Now())
 	}
@@ -81,6 +91,8 @@ func (t *txRelay) queue(box *outbox, from peer.ID, txs []*chain.Transaction) (un
 
 // keepStream keeps one stream open until ctx ends, each time to another one of the candidates.
 func (t *txRelay) keepStream(ctx context.Context, candidates func() []peer.ID) {
+	var streams sync.WaitGroup
+	defer streams.Wait()
 	for ctx.Err() == nil {
 		changed := t.n.Changed()
 		box := t.choosePeer(candidates())
@@ -89,16 +101,26 @@ func (t *txRelay) keepStream(ctx context.Context, candidates func() []peer.ID) {
 			continue
 		}
 		began := time.Now()
-		err := t.n.client.withStream(ctx, box.peer, nil, transactionsProtocol, func(st deadlineStream) error {
-			// Jitter keeps the streams from ending together.
-			return t.exchange(ctx, st, box, requestTimeout/3+rand.N(requestTimeout/3))
+		ended := make(chan struct{})
+		streams.Go(func() {
+			defer close(ended)
+			t.open(ctx, box)
 		})
-		t.remove(box)
-		t.n.log.Debug("exchange of transactions ended", "peer", box.peer, "error", err)
+		sleep(ctx, maxLifetime, ended) // A stream that still delivers its rest must not keep this one's place.
 		if time.Since(began) < retryDelay {
 			sleep(ctx, retryDelay/4+rand.N(retryDelay/4), nil)
 		}
 	}
+}
+
+// open opens a stream for an outbox, and uses it until it ends.
+func (t *txRelay) open(ctx context.Context, box *outbox) {
+	defer t.remove(box)
+	err := t.n.client.withStream(ctx, box.peer, nil, transactionsProtocol, func(st lineStream) error {
+		// Jitter keeps the streams from ending together.
+		return t.exchange(ctx, st, box, maxLifetime/3+rand.N(maxLifetime/3))
+	})
+	t.n.log.Debug("exchange of transactions ended", "peer", box.peer, "error", err)
 }
 
 // choosePeer adds and returns an outbox for a random peer that has no stream, or returns nil.
@@ -127,7 +149,7 @@ func (t *txRelay) remove(box *outbox) {
 }
 
 // serve answers a stream that a peer has opened. The peer ends it.
-func (t *txRelay) serve(ctx context.Context, r *remote, st deadlineStream) error {
+func (t *txRelay) serve(ctx context.Context, r *remote, st lineStream) error {
 	if !t.n.isHandshaked(r.ID) {
 		signal(r.refresh)
 	}
@@ -135,7 +157,7 @@ func (t *txRelay) serve(ctx context.Context, r *remote, st deadlineStream) error
 		t.n.gossip.count(topicTransactions, "ignore", ruleNoStatus, 1)
 		return errors.New("the peer has not sent its status yet")
 	}
-	box, lifetime := newOutbox(r.ID), requestTimeout
+	box, lifetime := newOutbox(r.ID), maxLifetime
 	t.mu.Lock()
 	if t.hasStream(r.ID) && t.n.host.ID() < r.ID {
 		lifetime = duplicateLifetime
@@ -148,18 +170,33 @@ func (t *txRelay) serve(ctx context.Context, r *remote, st deadlineStream) error
 
 // exchange sends new transactions to a peer and receives those of the peer. It stops sending after
 // a time, or when the peer does.
-func (t *txRelay) exchange(ctx context.Context, st deadlineStream, box *outbox, lifetime time.Duration) error {
+func (t *txRelay) exchange(ctx context.Context, st lineStream, box *outbox, lifetime time.Duration) error {
 	writing, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
 	written := make(chan error, 1)
 	go func() { written <- t.writeLoop(writing, st, box) }()
-	in := deadlineStream{st.Stream, requestTimeout} // there may be no transactions
-	err := t.readLoop(ctx, box.peer, bufio.NewReaderSize(in, bufferBytes))
+	now := time.Now()
+	in := &txReader{stream: st.Stream, peer: box.peer, table: &t.n.downloads, closes: now.Add(maxLifetime), lastRead: now}
+	err := t.readLoop(ctx, in)
+	in.endDownload()
 	cancel()
-	return errors.Join(err, <-written)
+	err = errors.Join(err, <-written)
+	if errors.Is(err, &network.StreamError{ErrorCode: codeLinkFull, Remote: true}) {
+		t.pauseFor(box.peer)
+	}
+	return err
 }
 
-func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox) error {
+// pauseFor stops relaying to a peer for relayPause.
+func (t *txRelay) pauseFor(id peer.ID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(t.paused, func(_ peer.ID, until time.Time) bool { return now.After(until) })
+	t.paused[id] = now.Add(relayPause)
+}
+
+func (t *txRelay) writeLoop(ctx context.Context, st lineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
 	var wrote time.Time
 	var count int // of the last write
@@ -205,7 +242,9 @@ func (t *txRelay) pause(since time.Duration, count int) time.Duration {
 
 // readLoop reads transactions until the peer sends no more. It checks together what arrives
 // together.
-func (t *txRelay) readLoop(ctx context.Context, from peer.ID, in *bufio.Reader) error {
+func (t *txRelay) readLoop(ctx context.Context, stream *txReader) error {
+	from := stream.peer
+	in := bufio.NewReaderSize(stream, bufferBytes)
 	var batch [][]byte
 	var buffer []byte // has the lines of batch
 	for size := 0; ; {
@@ -219,12 +258,15 @@ func (t *txRelay) readLoop(ctx context.Context, from peer.ID, in *bufio.Reader) 
 			return fmt.Errorf("read transactions: %w", err)
 		}
 		batch, size = append(batch, raw), size+len(raw)
-		if in.Buffered() > 0 && len(batch) < maxBatch && size < maxBatchBytes {
+		hasMore := in.Buffered() > 0 && (!stream.isSlow() || hasLine(in))
+		if hasMore && len(batch) < maxBatch && size < maxBatchBytes {
 			continue
 		}
-		if err := t.receive(from, batch); err != nil {
+		unknown, err := t.receive(from, batch)
+		if err != nil {
 			return err
 		}
+		stream.onlyKnown.Store(unknown == 0)
 		// A peer that sends too fast has to wait, and loses nothing.
 		sleep(ctx, t.n.reputation.Limits(from).Transactions.ReserveN(time.Now(), len(batch)).Delay(), nil)
 		clear(batch)
@@ -246,8 +288,8 @@ func (r *receivedLines) free() {
 	receivedPool.Put(r)
 }
 
-// receive adds those transactions of a peer that are new. It does not keep lines.
-func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
+// receive adds those transactions of a peer that are new, and returns their number. It does not keep lines.
+func (t *txRelay) receive(from peer.ID, lines [][]byte) (int, error) {
 	received := receivedPool.Get().(*receivedLines)
 	defer received.free()
 	for _, raw := range lines {
@@ -263,7 +305,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	missing, err := t.batches().MissingRawTransactions(marked, byID)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	t.n.gossip.count(topicTransactions, "duplicate", "", len(lines)-len(missing))
 	if len(missing) > 0 && t.n.reputation.Limits(from).Ignored.Tokens() < 1 {
@@ -276,7 +318,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	for i, id := range missing {
 		unknown[i] = bytes.Clone(byID[id])
 	}
-	return t.add(from, unknown...)
+	return len(unknown), t.add(from, unknown...)
 }
 
 var orderEnd = []byte(`"to":"` + chain.RegisterAddress + `"}`)

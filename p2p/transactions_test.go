@@ -106,7 +106,7 @@ func TestPanicDropsOnlyOneTransactionOfABatch(t *testing.T) {
 		bad := *rules
 		bad.KeyCache = panickingKeys{txs[7].From}
 		n := start(t, newMemory(&bad), nil)
-		if err := n.txRelay.receive("peer", lines); err != nil {
+		if _, err := n.txRelay.receive("peer", lines); err != nil {
 			t.Fatal(err)
 		}
 		want := slices.Delete(txs, 7, 8)

@@ -111,8 +111,9 @@ func (g *gossip) pullWholePool(ctx context.Context, id peer.ID) {
 			continue
 		}
 		wait = wholePoolInterval
-		err := n.client.ask(ctx, id, nil, wholePoolRequest{Type: "transactions"}, maxWholePool, func(line []byte) error {
-			return n.txRelay.receive(id, [][]byte{line})
+		err := n.client.download(ctx, wantTransactions(id), nil, wholePoolRequest{Type: "transactions"}, maxWholePool, func(line []byte) error {
+			_, err := n.txRelay.receive(id, [][]byte{line})
+			return err
 		})
 		if err != nil {
 			n.log.Debug("cannot fetch transactions", "peer", id, "error", err)

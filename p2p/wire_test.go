@@ -8,12 +8,10 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -213,7 +211,7 @@ func FuzzGossip(f *testing.F) {
 			m.pool = []*chain.Transaction{tx}
 			err = n.gossip.checkBlock(t.Context(), "peer", message)
 		} else {
-			err = n.txRelay.receive("peer", [][]byte{raw})
+			_, err = n.txRelay.receive("peer", [][]byte{raw})
 		}
 		if ruleOf(err) == ruleInternal {
 			t.Errorf("%q: internal error: %v", raw, err)
@@ -260,17 +258,6 @@ func FuzzSealedBlock(f *testing.F) {
 	})
 }
 
-// lines is a stream that delivers fixed bytes and discards what is written.
-type lines struct {
-	network.Stream
-	in *bytes.Reader
-}
-
-func (l lines) Read(p []byte) (int, error)       { return l.in.Read(p) }
-func (l lines) Write(p []byte) (int, error)      { return io.Discard.Write(p) }
-func (l lines) SetReadDeadline(time.Time) error  { return nil }
-func (l lines) SetWriteDeadline(time.Time) error { return nil }
-
 // FuzzStatusStream checks that a status stream is accepted only if it consists of one
 // canonical line.
 func FuzzStatusStream(f *testing.F) {
@@ -279,7 +266,7 @@ func FuzzStatusStream(f *testing.F) {
 	f.Add([]byte(good + "x"))
 	f.Add(bytes.Repeat([]byte("x"), maxLine+2))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		s, err := readStatus(deadlineStream{lines{in: bytes.NewReader(raw)}, time.Second})
+		s, err := readStatus(bytes.NewReader(raw))
 		if err == nil && !bytes.Equal(line(s), raw) {
 			t.Errorf("%q is decoded as %q", raw, line(s))
 		}

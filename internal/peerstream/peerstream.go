@@ -1,6 +1,6 @@
 // Package peerstream sends a request on a libp2p stream, and answers one. All protocols of the node follow the
 // same rules: a request never dials, a stream ends with its context, a failure resets the stream, and a success
-// closes it.
+// closes it. No deadline ends a stream, but only the rule of package transfer, which [Stream] applies.
 package peerstream
 
 import (
@@ -8,37 +8,58 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
+
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
 // Open opens a stream to a connected peer, with the first of the protocols that the peer speaks. The caller
 // passes the stream to Use, Ask or Fetch, which end it.
 func Open(ctx context.Context, h host.Host, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
 	oldest := protocols[len(protocols)-1]
-	st, err := h.NewStream(network.WithNoDial(ctx, string(oldest)), id, protocols...)
+	st, err := open(ctx, h.Network().ConnsToPeer(id), func(ctx context.Context) (network.Stream, error) {
+		return h.NewStream(network.WithNoDial(ctx, string(oldest)), id, protocols...)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", oldest, err)
 	}
 	return st, nil
 }
 
+// open applies the rule of package transfer to the opening of a stream over one of some connections. Its deadline also
+// keeps libp2p from setting a shorter one.
+func open(ctx context.Context, conns []network.Conn, newStream func(context.Context) (network.Stream, error)) (network.Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, transfer.Grace)
+	defer cancel()
+	links := make([]peerlink.Link, len(conns))
+	for i, c := range conns {
+		links[i] = peerlink.Of(c)
+	}
+	stop := watch(beginWait(transfer.Silence, links...).check, cancel)
+	st, err := newStream(ctx)
+	if ended := stop(); ended != nil && err != nil {
+		return nil, ended
+	}
+	return st, err
+}
+
 // OpenOver is like Open, but uses one particular connection.
 func OpenOver(ctx context.Context, conn network.Conn, proto protocol.ID) (network.Stream, error) {
-	st, err := conn.NewStream(ctx)
+	st, err := open(ctx, []network.Conn{conn}, conn.NewStream)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", proto, err)
 	}
-	err = guard(ctx, st, func() error {
+	err = resetOnFailure(ctx, st, func() error {
 		if err := st.SetProtocol(proto); err != nil {
 			return err
 		}
-		return multistream.SelectProtoOrFail(proto, st)
+		return multistream.SelectProtoOrFail(proto, Guard(st))
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", proto, errors.Join(ctx.Err(), err))
@@ -46,8 +67,8 @@ func OpenOver(ctx context.Context, conn network.Conn, proto protocol.ID) (networ
 	return st, nil
 }
 
-// guard calls use, and resets the stream if ctx ends meanwhile or use fails.
-func guard(ctx context.Context, st network.Stream, use func() error) error {
+// resetOnFailure calls use, and resets the stream if ctx ends meanwhile or use fails.
+func resetOnFailure(ctx context.Context, st network.Stream, use func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
 	defer stop()
 	err := use()
@@ -59,7 +80,7 @@ func guard(ctx context.Context, st network.Stream, use func() error) error {
 
 // Use calls use and closes the stream. It resets the stream instead if ctx ends or use fails.
 func Use(ctx context.Context, st network.Stream, use func() error) error {
-	if err := guard(ctx, st, use); err != nil {
+	if err := resetOnFailure(ctx, st, use); err != nil {
 		return err
 	}
 	return st.Close()
@@ -68,7 +89,8 @@ func Use(ctx context.Context, st network.Stream, use func() error) error {
 // Ask writes a request and closes its side of the stream, unless the request is nil. It then calls read, which
 // can read at most limit bytes, and ends the stream as Use does.
 func Ask(ctx context.Context, st network.Stream, request []byte, limit int64, read func(io.Reader) error) error {
-	err := guard(ctx, st, func() error {
+	st = Guard(st)
+	err := resetOnFailure(ctx, st, func() error {
 		if request != nil {
 			if _, err := st.Write(request); err != nil {
 				return err
@@ -94,11 +116,10 @@ func Fetch(ctx context.Context, st network.Stream, request []byte, limit int64) 
 	return answer, err
 }
 
-// Reply writes an answer and closes the stream. If the peer does not take the answer in time, Reply resets the
+// Reply writes an answer and closes the stream. If the peer does not take the answer, Reply resets the
 // stream, so that the peer cannot mistake a part of the answer for the whole.
-func Reply(st network.Stream, answer []byte, timeout time.Duration) {
-	_ = st.SetWriteDeadline(time.Now().Add(timeout)) // If this fails, so does Write.
-	if _, err := st.Write(answer); err != nil {
+func Reply(st network.Stream, answer []byte) {
+	if _, err := Guard(st).Write(answer); err != nil {
 		_ = st.Reset()
 		return
 	}

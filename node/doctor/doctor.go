@@ -139,13 +139,13 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"ports", c.checkPorts},
 		{"access", c.checkAccess},
 		{"tls", c.checkCertificate},
-		{"bootstrap", c.checkEntries},
-		{"peers", c.checkRemembered},
+		{"bootstrap", c.unlessLinkIsFull(c.checkEntries)},
+		{"peers", c.unlessLinkIsFull(c.checkRemembered)},
 		{"peers", c.checkMissing},
 		{"gossip", c.checkGossip},
 		{"lan", c.checkInterfaces},
 		{"lan", c.checkLinks},
-		{"lan", c.checkLAN},
+		{"lan", c.unlessLinkIsFull(c.checkLAN)},
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},
 	} {
@@ -238,6 +238,17 @@ func activityAt(ctx context.Context, url string) string {
 		return ""
 	}
 	return ready.Checks[0].Detail
+}
+
+// unlessLinkIsFull leaves out a check that dials peers while the node waits for its link. The dials would be late, and
+// the peers would get the blame.
+func (c *checker) unlessLinkIsFull(check func(context.Context) []Result) func(context.Context) []Result {
+	return func(ctx context.Context) []Result {
+		if len(c.warningsOf(condition.SlowLink)) > 0 {
+			return []Result{note("not checked, because the node's link is full")}
+		}
+		return check(ctx)
+	}
 }
 
 // warningsOf returns the warnings that the running node has for some causes.

@@ -27,7 +27,7 @@ import (
 const (
 	// Protocol is the protocol of a node that joins.
 	Protocol    = "/lp2p/join/1"
-	joinTimeout = 30 * time.Second
+	joinTimeout = 30 * time.Second // for the connection, for the request line, and for the inviter to begin its answer
 	maxAttempts = 6
 	retryFor    = time.Minute
 	maxRequest  = 256 // bytes
@@ -61,7 +61,7 @@ type Server struct {
 func (s *Server) Serve(st network.Stream) {
 	line, err := s.answer(st)
 	if err == nil {
-		_, err = st.Write(append(line, '\n'))
+		_, err = peerstream.Guard(st).Write(append(line, '\n'))
 	}
 	if err != nil {
 		s.Logger.Debug("cannot answer a node that joins", "error", err)
@@ -72,7 +72,7 @@ func (s *Server) Serve(st network.Stream) {
 }
 
 func (s *Server) answer(st network.Stream) ([]byte, error) {
-	if err := st.SetDeadline(time.Now().Add(joinTimeout)); err != nil {
+	if err := st.SetReadDeadline(time.Now().Add(joinTimeout)); err != nil {
 		return nil, err
 	}
 	joiner, err := readRequest(st)
@@ -130,8 +130,6 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 
 // JoinOnce is Join with a single attempt, for an invitation that may have ended long ago.
 func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
 	key, _ := t.key()
 	options := hostoptions.Of(ctx) // A simulated network has no relays.
 	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Reach: options == nil, Options: options})
@@ -140,7 +138,9 @@ func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 	}
 	defer func() { _ = h.Close() }()
 	p2p.AnswerStatus(h, t.Genesis, agent) // relays serve peers of their chain only
-	if err := h.Connect(ctx, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
+	dialling, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	if err := h.Connect(dialling, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
 		// A group refuses an ended invitation by closing the connection, which can fail the dial.
 		failure := fmt.Errorf("cannot reach the inviter: %s; its node is offline or has too many connections from your network, or the invitation %s", bootstrap.Reason(err), endedAdvice)
 		const refusedOnWindows = syscall.Errno(10061)
@@ -155,7 +155,9 @@ func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 	}
 	line, err := canonical.Marshal(request{joiner})
 	if err == nil {
-		line, err = peerstream.Fetch(ctx, st, append(line, '\n'), chain.MaxParamsBytes+maxRequest)
+		guarded := peerstream.Guard(st)
+		guarded.Patience = joinTimeout
+		line, err = peerstream.Fetch(ctx, guarded, append(line, '\n'), chain.MaxParamsBytes+maxRequest)
 	}
 	if err != nil {
 		return chain.Params{}, nil, connectionError{fmt.Errorf("ask the inviter: %w", err)}

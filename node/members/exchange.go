@@ -28,8 +28,7 @@ const (
 	// StateProtocol is Protocol with the State after each list.
 	StateProtocol = "/lp2p/members/2"
 
-	timeout = 10 * time.Second // of an exchange
-	retry   = 10 * time.Second // after a failed exchange
+	retry = 10 * time.Second // after a failed exchange
 )
 
 // message is what each side of an exchange sends: two lines, of which Protocol has only the first.
@@ -76,7 +75,7 @@ func (l *List) receive(from peer.ID, m message) (err error) {
 // Serve answers Protocol and StateProtocol: it reads the list of a peer and sends the newest one
 // that it knows.
 func (l *List) Serve(st network.Stream) {
-	defer time.AfterFunc(timeout, func() { _ = st.Reset() }).Stop()
+	st = peerstream.Guard(st)
 	m, err := readMessage(st, st.Protocol())
 	if err == nil {
 		err = l.receive(st.Conn().RemotePeer(), m)
@@ -93,8 +92,6 @@ func (l *List) Serve(st network.Stream) {
 
 // exchange sends a message to a connected peer, and returns the answer.
 func exchange(ctx context.Context, h host.Host, id peer.ID, m message, protocols ...protocol.ID) (message, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	st, err := peerstream.Open(ctx, h, id, protocols...)
 	if err != nil {
 		return message{}, err

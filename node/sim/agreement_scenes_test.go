@@ -46,6 +46,7 @@ func scenes() []scene {
 		of("absent remembered peer", playAbsentRememberedPeer, condition.RememberedUnreachable),
 		of("peer in another network", playPeerInAnotherNetwork, condition.Unreachable),
 		of("peer with more work", playPeerWithMoreWork, condition.CatchingUp),
+		of("slow link", playSlowLink, condition.SlowLink),
 		of("wrong clock", playWrongClock, condition.ClockWrong, condition.FutureTip),
 		of("copied key", playCopiedKey, condition.DuplicateKey, condition.KeyCopied),
 		of("copied key of a member", playCopiedKeyOfAMember, condition.DuplicateReported),

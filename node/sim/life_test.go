@@ -54,7 +54,7 @@ type voteSlot struct {
 	recovery, seq, round uint64
 }
 
-var lifeDebug = flag.Bool("life-debug", false, "print the logs of the nodes of TestLifeOfAConsortium")
+var lifeDebug = flag.Bool("life-debug", false, "print the logs of the nodes of TestLifeOfAConsortium, and of the tests of links")
 
 func TestLifeOfAConsortium(t *testing.T) {
 	tier.Need(t, tier.Simulation)

@@ -44,7 +44,7 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 	g.Go(func() error {
 		defer q.end()
 		err := s.queueHeaders(slice, h, q)
-		if errors.Is(context.Cause(slice), errTimeSlice) {
+		if errors.Is(context.Cause(slice), errTimeSlice) || errors.Is(err, errTimeSlice) {
 			return nil
 		}
 		return s.report(ctx, id, err)
@@ -158,7 +158,13 @@ func (s *Syncer) runWorkers(ctx context.Context, h *headerSync, q *blockQueue, h
 			}
 			tried[p.ID] = true
 			running++
-			workers.Go(func() { ended <- s.work(ctx, p, h, q) })
+			workers.Go(func() {
+				done := s.work(ctx, p, h, q)
+				if !done {
+					q.noteFailed(p.ID)
+				}
+				ended <- done
+			})
 		}
 		if running == 0 {
 			return
@@ -197,16 +203,26 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 			return true
 		}
 		asked := time.Now()
-		blocks, err := s.fetchAnswer(ctx, p, hashes)
+		asking, cancel := context.WithCancel(ctx)
+		late := time.AfterFunc(hedgeAfter, func() { q.onArrival(b, cancel) })
+		blocks, err := s.fetchAnswer(asking, p, hashes)
+		late.Stop()
+		isOvertaken := asking.Err() != nil
 		q.deliver(b, p.ID, blocks)
+		cancel()
 		switch {
 		case errors.Is(context.Cause(ctx), errTimeSlice):
 			return true
-		case ctx.Err() != nil:
-			if len(blocks) == 0 && time.Since(asked) > hedgeAfter {
+		case isOvertaken:
+			hasStalled := len(blocks) == 0 && time.Since(asked) >= hedgeAfter && !s.sharesFullLink(p.ID)
+			if hasStalled {
 				s.cfg.Reputation.ReportFailure(p.ID, reputation.ReasonStalled, errors.New("other peers sent its blocks before it sent one"))
 			}
-			return true
+			if hasStalled || ctx.Err() != nil {
+				return ctx.Err() != nil
+			}
+		case errors.Is(err, ErrInternal):
+			return false
 		case err != nil:
 			s.cfg.Reputation.ReportFailure(p.ID, reputation.ReasonOf(err), err)
 			return false
@@ -217,6 +233,12 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 			return false // it is on another branch
 		}
 	}
+}
+
+// sharesFullLink reports whether a peer is late only because this node's link is the limit.
+func (s *Syncer) sharesFullLink(id peer.ID) bool {
+	link := s.busyLink()
+	return link.IsOwnLimit() && slices.Contains(link.Senders, id)
 }
 
 // blockGroup is some blocks of an answer that one goroutine checks.
@@ -242,6 +264,12 @@ func blocksPerRequest(maxBytes, size int) int {
 	return min(max(maxBytes/8/max(size, 1), 1), MaxBlocks)
 }
 
+// On a slow link, an answer also ends once it has this size and has taken this time, so that its blocks are stored soon.
+const (
+	longAnswerBytes = 512 << 10
+	longAnswerTime  = 10 * time.Second
+)
+
 // errAnswerFull ends an answer whose blocks are much larger than expected.
 var errAnswerFull = errors.New("the answer has enough blocks")
 
@@ -265,6 +293,7 @@ func (s *Syncer) fetchAnswer(ctx context.Context, p Peer, hashes []chain.Hash) (
 		})
 	}
 	size := 0
+	began := time.Now()
 	err := s.net.AskBlocks(ctx, p, hashes, func(line []byte) error {
 		next.hashes, next.lines, next.size = append(next.hashes, hashes[count]), append(next.lines, line), next.size+len(line)
 		count++
@@ -275,7 +304,8 @@ func (s *Syncer) fetchAnswer(ctx context.Context, p Peer, hashes []chain.Hash) (
 		if failed.Load() {
 			return errors.New("a block before was bad")
 		}
-		if size >= s.cfg.MaxBytes/4 && count < len(hashes) {
+		isLong := size >= longAnswerBytes && time.Since(began) >= longAnswerTime
+		if (size >= s.cfg.MaxBytes/4 || isLong) && count < len(hashes) {
 			return errAnswerFull
 		}
 		return nil

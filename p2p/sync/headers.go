@@ -26,13 +26,14 @@ const (
 	// costs little time, and a slow link of this node is not filled with copies of the same headers.
 	firstHeadersHedge = 250 * time.Millisecond
 	// headersTimeout is how long a peer may take for MaxHeaders headers, or for all that it
-	// has, in whatever portions.
+	// has, in whatever portions. If the link is the limit, the node then goes on with the headers that it has.
 	headersTimeout = time.Minute
 )
 
 var (
-	errTimeSlice = errors.New("other peers come first")
-	errOvertaken = errors.New("this node's chain has caught up meanwhile")
+	errTimeSlice   = errors.New("other peers come first")
+	errHeadersLate = errors.New("the headers take too long")
+	errOvertaken   = errors.New("this node's chain has caught up meanwhile")
 	// errReorged pauses a peer as briefly as a broken stream does, because honest peers change their branch too.
 	errReorged = reputation.Errorf(reputation.ReasonBroken, "its chain changed while it was fetched")
 )
@@ -161,7 +162,11 @@ func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 // maxWait it returns errTimeSlice, so that other peers are asked too.
 func (s *Syncer) checkChain(ctx context.Context, h *headerSync) error {
 	for end := time.Now().Add(maxWait); ; {
-		if err := s.nextHeaders(ctx, h); err != nil || h.better {
+		err := s.nextHeaders(ctx, h)
+		if h.better && errors.Is(err, errTimeSlice) {
+			return nil
+		}
+		if err != nil || h.better {
 			return err
 		}
 		if time.Now().After(end) {
@@ -188,7 +193,7 @@ func (s *Syncer) headersFailed(ctx context.Context, r headerResult) error {
 // nextHeaders checks a full answer of headers, or less if they end or begin to carry more
 // work than this node's chain.
 func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
-	ctx, cancel := context.WithTimeout(ctx, headersTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, headersTimeout, errHeadersLate)
 	defer cancel()
 	wasBetter := h.better
 	for total := 0; total < MaxHeaders && !h.ended && h.better == wasBetter; {
@@ -200,6 +205,10 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 			}
 		}
 		count, err := s.askHeaders(ctx, h, locator)
+		isLate := errors.Is(err, context.DeadlineExceeded) && errors.Is(context.Cause(ctx), errHeadersLate)
+		if isLate && s.waitsForLink(h.peer.ID) {
+			return errTimeSlice
+		}
 		if err != nil {
 			return err
 		}
@@ -210,6 +219,15 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		return s.checkClaim(ctx, h)
 	}
 	return nil
+}
+
+// waitsForLink reports whether a peer's bytes keep arriving, and no other peer could send them faster.
+func (s *Syncer) waitsForLink(id peer.ID) bool {
+	link := s.busyLink()
+	tip := s.ledger.Tip()
+	ready, _, _ := s.betterPeers(tip.Head())
+	hasOthers := slices.ContainsFunc(ready, func(p Peer) bool { return p.ID != id })
+	return link.IsOwnLimit() || link != nil && !hasOthers
 }
 
 // askHeaders checks the headers of one answer, and returns their number. Signed headers wait until there are enough
@@ -341,7 +359,7 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 func (s *Syncer) refetchDiscarded(ctx context.Context, h *headerSync) ([]chain.Hash, error) {
 	again := &headerSync{peer: h.peer, locator: h.locator, better: true} // so that it keeps all
 	for len(again.kept) < h.discarded && !again.ended {
-		if err := s.nextHeaders(ctx, again); err != nil {
+		if err := s.nextHeaders(ctx, again); err != nil && !errors.Is(err, errTimeSlice) {
 			return nil, err
 		}
 	}

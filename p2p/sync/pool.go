@@ -96,7 +96,14 @@ func (s *Syncer) fetchTransactions(ctx context.Context, id peer.ID, missing []ch
 		return err
 	}
 	for ids := range slices.Chunk(missing, MaxTransactions) {
-		err := s.net.AskTransactions(ctx, id, ids, func(line []byte) error {
+		ids, err := s.pool.MissingTransactions(ids) // On a slow link, others arrive meanwhile.
+		if err != nil {
+			return err
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		err = s.net.AskTransactions(ctx, id, ids, func(line []byte) error {
 			if batch, size = append(batch, line), size+len(line); size >= batchBytes {
 				return flush()
 			}

@@ -42,16 +42,18 @@ type blockQueue struct {
 
 	perBlock map[peer.ID]time.Duration // that a peer takes for a block
 	senders  []peer.ID                 // of blocks, since the last call of takeSenders
+	failed   []peer.ID                 // that lack the blocks, or did not send them
 }
 
 // batch is a number of blocks that one request asks for. The queue's mu guards its fields.
 type batch struct {
-	hashes []chain.Hash
-	blocks []*chain.Block        // nil until all are here
-	size   int                   // their bytes
-	from   peer.ID               // that sent them
-	asked  map[peer.ID]time.Time // peers that are being asked, and since when
-	last   time.Time             // when the last of them was asked
+	hashes  []chain.Hash
+	blocks  []*chain.Block        // nil until all are here
+	size    int                   // their bytes
+	from    peer.ID               // that sent them
+	asked   map[peer.ID]time.Time // peers that are being asked, and since when
+	last    time.Time             // when the last of them was asked
+	waiting []func()              // called when the blocks are here
 }
 
 // newBlockQueue returns an empty queue for blocks of at most largest bytes.
@@ -268,6 +270,9 @@ func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	q.split(at, len(blocks))
 	b.blocks = blocks
 	b.from = id
+	for _, arrived := range b.waiting {
+		arrived()
+	}
 	for _, block := range blocks {
 		b.size += len(block.Raw())
 	}
@@ -275,6 +280,40 @@ func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	q.size += b.size
 	q.bytes += b.size
 	q.latest = b.size / len(blocks)
+}
+
+// onArrival calls arrived as soon as the blocks of a batch are here. It must not block.
+func (q *blockQueue) onArrival(b *batch, arrived func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if b.missing() {
+		b.waiting = append(b.waiting, arrived)
+	} else {
+		arrived()
+	}
+}
+
+// noteFailed notes that a peer is of no more use.
+func (q *blockQueue) noteFailed(id peer.ID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.failed = append(q.failed, id)
+}
+
+// beingAsked returns those of some peers that are being asked for blocks, or none if one of them has failed.
+func (q *blockQueue) beingAsked(peers []Peer) (ids []peer.ID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range peers {
+		if slices.Contains(q.failed, p.ID) {
+			return nil
+		}
+		isAsked := func(b *batch) bool { return b.missing() && !b.asked[p.ID].IsZero() }
+		if slices.ContainsFunc(q.batches, isAsked) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
 }
 
 // takeSenders returns the peers that have sent blocks since the last call.

@@ -50,8 +50,13 @@ func (s *Syncer) nextInRotation(ready []Peer) []Peer {
 
 // awaitEndOfSlice reports whether the fetch from a source has to end in favour of another peer. It returns false when
 // ctx ends. The fetch goes on while validators with more than a third of the power send its blocks, since one of them is honest.
+//
+// On a slow link, no block may arrive within a slice. An honest peer that lacks a block says so at once, so the fetch also
+// goes on while the other peers are being asked for its blocks, one after the other, and none of them has failed.
+// Neither does it end in favour of peers whose round trips all wait in a queue.
 func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQueue) bool {
 	r := &s.rotation
+	mostAsked := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -60,7 +65,13 @@ func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQu
 		}
 		tip, own := s.ledger.Tip(), map[peer.ID]bool{source: true}
 		ready, _, _ := s.betterPeers(tip.Head())
-		if s.includesHonest(q.takeSenders()) || len(s.candidates(ready, own)) == 0 {
+		others := s.candidates(ready, own)
+		asked := q.beingAsked(others)
+		isAskingMore := len(asked) > mostAsked
+		mostAsked = max(mostAsked, len(asked))
+		hasAskedAll := len(asked) >= min(len(others), maxWorkers-1)
+		isVouchedFor := s.includesHonest(q.takeSenders()) || s.includesHonest(asked)
+		if isVouchedFor || isAskingMore || hasAskedAll || s.areAllSlow(others) {
 			continue
 		}
 		if r.used == nil {
@@ -73,4 +84,10 @@ func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQu
 		}
 		return true
 	}
+}
+
+// areAllSlow reports whether each of some peers is behind a slow link, which is then probably this node's own.
+func (s *Syncer) areAllSlow(peers []Peer) bool {
+	net, ok := s.net.(wiring.MeasuringNetwork)
+	return ok && !slices.ContainsFunc(peers, func(p Peer) bool { return !net.IsSlow(p.ID) })
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -132,6 +133,7 @@ type Syncer struct {
 	source         peer.ID   // guarded by mu; whose chain is being fetched
 	waitFrom       time.Time // guarded by mu; since when the node waits for the next of its blocks; zero: it does not
 	lastFetchEmpty bool      // guarded by mu; the last fetch brought no block
+	isArriving     bool      // guarded by mu; the node waits for the running fetch while its link is busy
 	started        time.Time // guarded by mu; of this node, plus the time in which blocks arrived
 	caughtUp       bool      // guarded by mu; the node once had as much work as a configured peer
 }
@@ -268,10 +270,18 @@ func (s *Syncer) report(ctx context.Context, id peer.ID, err error) error {
 	return nil
 }
 
+// busyLink returns nil unless the node waits for its link, over which blocks or headers keep arriving.
+func (s *Syncer) busyLink() *wiring.BusyLink {
+	if net, ok := s.net.(wiring.MeasuringNetwork); ok {
+		return net.BusyLink()
+	}
+	return nil
+}
+
 // State is how far this node is behind its peers.
 type State struct {
 	Behind  bool   // a peer claims more work, and can be asked for it
-	Proven  bool   // headers with more work are here, and their blocks arrived until lately
+	Proven  bool   // headers with more work are here, and their blocks are arriving or did until lately
 	Claimed bool   // this node waits for a peer that claims more work
 	Waiting string // why that peer cannot be asked now; "" if it can
 	Peer    string // whose chain is being fetched, or will be
@@ -289,12 +299,13 @@ func (s *Syncer) State() State {
 	ready, waiting, _ := s.betterPeers(tip.Head())
 	better := slices.Concat(ready, waiting)
 	waits := len(better) > 0 && !s.isContradicted(tip.Head())
+	isLinkBusy := waits && s.busyLink() != nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	counting := slices.DeleteFunc(slices.Clone(better), func(p Peer) bool { return !s.claimCounts(p) })
 	state := State{
 		Behind:  len(ready) > 0,
-		Proven:  waits && s.cfg.Now().Sub(s.waitFrom) <= maxWait,
+		Proven:  waits && (s.cfg.Now().Sub(s.waitFrom) <= maxWait || s.isArriving && isLinkBusy),
 		Claimed: waits && len(counting) > 0,
 		Height:  tip.Tip.Height,
 		Target:  tip.Tip.Height,
@@ -358,6 +369,7 @@ func (s *Syncer) beginFetch(id peer.ID) {
 		if !s.lastFetchEmpty {
 			s.waitFrom = s.cfg.Now()
 		}
+		s.isArriving = !s.lastFetchEmpty || s.cfg.Rules.Params.ByTurns() // whose slices end without blocks on a slow link
 		s.lastFetchEmpty = true
 	})
 }
@@ -372,6 +384,7 @@ func (s *Syncer) blocksArrived() {
 			s.started = s.started.Add(min(now.Sub(s.waitFrom), maxWait))
 		}
 		s.waitFrom, s.lastFetchEmpty = now, false
+		s.isArriving = true
 	})
 }
 
@@ -380,6 +393,7 @@ func (s *Syncer) blocksArrived() {
 func (s *Syncer) endFetch(complete bool) {
 	s.update(func() {
 		s.source = ""
+		s.isArriving = false
 		if complete {
 			s.waitFrom = time.Time{}
 		}

@@ -43,7 +43,7 @@ func (c *Collector) Serve(st network.Stream) {
 		_ = st.Reset()
 		return
 	}
-	peerstream.Reply(st, append(line, '\n'), askTimeout)
+	peerstream.Reply(st, append(line, '\n'))
 }
 
 // answer returns what this node tells a peer. It signs nothing.
@@ -63,14 +63,14 @@ func (c *Collector) answer(asker chain.Address) (answer, error) {
 // ask returns the answer of a connected peer. For a peer without Protocol, the error is a
 // multistream.ErrNotSupported.
 func ask(ctx context.Context, h host.Host, id peer.ID) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	st, err := peerstream.Open(ctx, h, id, Protocol)
 	if err != nil {
 		return answer{}, err
 	}
+	guarded := peerstream.Guard(st)
+	guarded.Patience = askTimeout
 	var a answer
-	err = peerstream.Ask(ctx, st, nil, maxAnswerBytes, func(r io.Reader) (err error) {
+	err = peerstream.Ask(ctx, guarded, nil, maxAnswerBytes, func(r io.Reader) (err error) {
 		a, err = readAnswer(r)
 		return err
 	})

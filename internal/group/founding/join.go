@@ -132,12 +132,12 @@ func (s *State) accept(cfg *Config, l *List) (err error) {
 }
 
 func (s *State) ask(ctx context.Context, h host.Host) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	dialling, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	t := s.Invitation
 	// A closed group refuses a stranger by closing the connection, which can fail the dial too.
 	const used = "its ledger is founded already, and this invitation is used up (ask for an ordinary one)"
-	if err := h.Connect(network.WithForceDirectDial(ctx, "no backoff"), peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
+	if err := h.Connect(network.WithForceDirectDial(dialling, "no backoff"), peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
 		if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
 			return answer{}, refusal{fmt.Errorf("cannot connect to the founder: %w", unsigned)}
 		}

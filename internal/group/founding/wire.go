@@ -22,7 +22,7 @@ const (
 	// Protocol is the protocol with which the others ask the founder.
 	Protocol = "/lp2p/found/1"
 
-	exchangeTimeout = 30 * time.Second
+	exchangeTimeout = 30 * time.Second // for the connection, for the request line, and for the founder to begin its answer
 	maxRequestBytes = 4096
 	maxAnswerBytes  = 256 << 10
 )
@@ -104,7 +104,7 @@ func readAnswer(from io.Reader) (a answer, err error) {
 func serve(st network.Stream, respond func(from chain.Address, r request) (answer, error)) {
 	var r request
 	var a answer
-	err := st.SetDeadline(time.Now().Add(exchangeTimeout))
+	err := st.SetReadDeadline(time.Now().Add(exchangeTimeout))
 	if err == nil {
 		err = readLine(st, maxRequestBytes, &r)
 	}
@@ -112,7 +112,7 @@ func serve(st network.Stream, respond func(from chain.Address, r request) (answe
 		a, err = respond(chain.Address(st.Conn().RemotePeer().String()), r)
 	}
 	if err == nil {
-		err = writeLine(st, a)
+		err = writeLine(peerstream.Guard(st), a)
 	}
 	if err != nil {
 		_ = st.Reset()
@@ -123,9 +123,11 @@ func serve(st network.Stream, respond func(from chain.Address, r request) (answe
 
 // exchange sends a request, reads the answer, and closes the stream.
 func exchange(ctx context.Context, st network.Stream, r request) (a answer, err error) {
-	err = peerstream.Ask(ctx, st, nil, maxAnswerBytes, func(from io.Reader) (err error) {
+	guarded := peerstream.Guard(st)
+	guarded.Patience = exchangeTimeout
+	err = peerstream.Ask(ctx, guarded, nil, maxAnswerBytes, func(from io.Reader) (err error) {
 		// This protocol ends a request with its newline, and leaves the stream open.
-		if err := writeLine(st, r); err != nil {
+		if err := writeLine(guarded, r); err != nil {
 			return err
 		}
 		a, err = readAnswer(from)

@@ -33,7 +33,7 @@ type Found struct {
 	Peer   peer.AddrInfo
 }
 
-// Fetch returns the chain of the first entry that hands one out within a time. It asks all entries at
+// Fetch returns the chain of the first entry that begins to hand one out within a time. It asks all entries at
 // once, and repeats a failed connection, because the node there may be starting too. If no entry has an
 // open chain, the error is that of the first one. Fetch bounds only the size of the answer, as Ask does with
 // known, so the caller has to call CheckBounds before a node takes a chain that its user has not chosen.
@@ -48,7 +48,7 @@ func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within 
 	defer func() { _ = h.Close() }()
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	found := make([]Found, len(entries))
@@ -57,7 +57,7 @@ func Fetch(ctx context.Context, entries []bootstrap.Entry, agent string, within 
 		results[i] = make(chan error, 1)
 		asking.Go(func() {
 			var err error
-			found[i], err = keepAsking(ctx, h, entry, within/2, known)
+			found[i], err = keepAsking(ctx, h, entry, within, known)
 			results[i] <- err
 		})
 	}
@@ -95,11 +95,13 @@ func newHost(agent string) (host.Host, error) {
 	return h, nil
 }
 
-// keepAsking returns the first error that it has met, since the last one may only be the end of ctx.
-func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration, known []chain.Params) (Found, error) {
+// keepAsking returns the first error that it has met, since the last one may only be the end of its time.
+func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, within time.Duration, known []chain.Params) (Found, error) {
+	trying, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
 	var first error
 	for {
-		found, err := askEntry(ctx, h, entry, lookupTime, known)
+		found, err := askEntry(ctx, trying, h, entry, within/2, known)
 		if err == nil || errors.Is(err, ErrDeclined) || errors.Is(err, ErrBeyondBounds) {
 			return found, err
 		}
@@ -107,22 +109,22 @@ func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupT
 			first = errors.New(bootstrap.Reason(err))
 		}
 		select {
-		case <-ctx.Done():
+		case <-trying.Done():
 			return Found{}, first
 		case <-time.After(retryAfter):
 		}
 	}
 }
 
-// askEntry asks the peers of an entry. The lookup has less time than ctx, because it waits for every
-// address of a name, and one of them may be silent.
-func askEntry(ctx context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration, known []chain.Params) (Found, error) {
-	lookup, cancel := context.WithTimeout(ctx, lookupTime)
+// askEntry asks the peers of an entry. The lookup has less time than trying, because it waits for every
+// address of a name, and one of them may be silent. An answer may outlast trying, since a slow link takes its time.
+func askEntry(ctx, trying context.Context, h host.Host, entry bootstrap.Entry, lookupTime time.Duration, known []chain.Params) (Found, error) {
+	lookup, cancel := context.WithTimeout(trying, lookupTime)
 	defer cancel()
 	peers, err := withoutCircuit(entry).FindPeers(lookup, h, nil)
 	for _, info := range byPeer(peers) {
 		// A forced dial ignores libp2p's backoff.
-		if err = h.Connect(network.WithForceDirectDial(ctx, Protocol), info); err != nil {
+		if err = h.Connect(network.WithForceDirectDial(trying, Protocol), info); err != nil {
 			continue
 		}
 		var a Answer

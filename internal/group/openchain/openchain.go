@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,7 +23,6 @@ const (
 	// Protocol is served only by the nodes that hand out their genesis file.
 	Protocol = "/lp2p/genesis/1"
 
-	writeTimeout = 10 * time.Second
 	// answerOverhead is how much longer than its genesis file an answer may be.
 	answerOverhead = 256
 )
@@ -47,7 +45,7 @@ func Serve(h host.Host, a Answer) error {
 		return fmt.Errorf("encode the genesis file: %w", err)
 	}
 	line = append(line, '\n')
-	h.SetStreamHandler(Protocol, func(st network.Stream) { peerstream.Reply(st, line, writeTimeout) })
+	h.SetStreamHandler(Protocol, func(st network.Stream) { peerstream.Reply(st, line) })
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (f *Finder) paths() paths {
 }
 
 func (f *Finder) serve(st network.Stream) {
-	peerstream.Reply(st, f.currentAnswer(), askEvery)
+	peerstream.Reply(st, f.currentAnswer())
 }
 
 func (f *Finder) currentAnswer() []byte {

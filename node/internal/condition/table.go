@@ -65,6 +65,7 @@ const (
 	MiningPaused
 	PeerUnreachable
 	Unreachable
+	SlowLink
 	ValidatorMissing
 	ValidatorContradicts
 	NoQuorum
@@ -197,6 +198,12 @@ var table = [count]Row{
 	CertificateExpiring: {
 		Code: certlife.CodeExpiring, Check: "tls", Report: Warning, Fix: certlife.Fix,
 		Meaning: "The certificate of `--tls-cert` or one of its issuers is near its end, or an issuer is not valid now.",
+	},
+
+	SlowLink: {
+		Code: "slow_link", Check: "link", Report: Warning, UntilEnd: true,
+		Meaning: "The node is behind, because [its link](networks.md#slow-links) carries the blocks no faster.",
+		Fix:     "wait, since the blocks keep arriving; if this happens often, the chain grows too fast for this link (lp2pnode help networks)",
 	},
 
 	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},

@@ -67,7 +67,7 @@ func findStall(f *Facts) Check {
 	case state.Lag == 0 && f.validates() && !state.hasQuorum(isPresent): // other nodes need not stay connected to the validators
 		return withClocks(f, failed(condition.ValidatorsMissing, "lp2pnode validator list shows which ones. Check this node's network, and "+goneFix,
 			"so many validators are missing that the next record cannot become final"))
-	case state.Lag <= StuckAfter(&f.Params):
+	case state.Lag <= StuckAfter(&f.Params), f.holds(condition.SlowLink): // A slow link fails the check of sync.
 		return passed("finality", "block %d is final", state.Height)
 	}
 	stall := fmt.Sprintf("no final block for %s: %s", state.Lag.Round(time.Second), state.describeMissing())

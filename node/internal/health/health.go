@@ -118,6 +118,8 @@ func checkSync(f *Facts) Check {
 	switch s := f.Sync; {
 	case !f.holds(condition.CatchingUp):
 		return passed("sync", "no peer has shown more work")
+	case f.holds(condition.SlowLink):
+		return failed(condition.CatchingUp, "wait, since the blocks keep arriving", "at height %d of %d", s.Height, s.Target)
 	case s.Waiting != "":
 		return failed(condition.CatchingUp, fix, "at height %d of %d: %s", s.Height, s.Target, s.Waiting)
 	default:

@@ -15,13 +15,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
-// timeout bounds the dial and the exchange of Fetch.
+// timeout bounds the dial of Fetch.
 const timeout = 20 * time.Second
 
 // Fetch returns the list of a peer, or nil if it has none. It connects with the key of cfg, which the peer has to admit,
 // but from a host of its own that answers no protocol. So the peer learns no more than from a refusal.
 func Fetch(ctx context.Context, cfg p2p.HostConfig, from peer.AddrInfo, genesis chain.Hash) (*members.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	dialling, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	h, err := p2p.NewHost(cfg)
 	if err != nil {
@@ -31,7 +31,7 @@ func Fetch(ctx context.Context, cfg p2p.HostConfig, from peer.AddrInfo, genesis 
 	for _, served := range h.Mux().Protocols() {
 		h.RemoveStreamHandler(served)
 	}
-	if err := h.Connect(ctx, from); err != nil {
+	if err := h.Connect(dialling, from); err != nil {
 		return nil, err
 	}
 	return members.Ask(ctx, h, from.ID, genesis)

@@ -1,0 +1,148 @@
+package peerlink
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// The first window is larger than that of TCP, and grows as fast, so that it never holds back a fast link.
+	firstWindow = 24 << 10
+	minWindow   = 16 << 10
+	maxWindow   = 32 << 20
+	// queueTime is how long data may wait on the way, beyond the round trip itself and an allowance for its variation.
+	queueTime = time.Second
+	// maxPrompt is longer than any round trip without a queue. The shortest one may have met a queue itself.
+	maxPrompt = 1500 * time.Millisecond
+	// smallWrite is the size up to which a write, such as a vote or a request, passes those that wait.
+	smallWrite = 1 << 10
+	// A link is slow for slowFor after two round trips in a row have met a queue, with at most slowWindow on its way.
+	slowWindow = 64 << 10
+	slowFor    = 30 * time.Second
+	// maxPings bounds the pings whose answers are awaited.
+	maxPings = 64
+)
+
+// isPrompt reports whether a round trip has met no queue, on a path whose shortest one is known.
+func isPrompt(roundTrip, shortest time.Duration) bool {
+	return roundTrip <= min(shortest+min(shortest, queueTime/4)+queueTime/4, maxPrompt)
+}
+
+// window decides how many bytes of a connection's streams may be on their way. It is a pure state machine. Its
+// positions count the bytes of all streams since the connection began.
+type window struct {
+	size      int64
+	queued    int64 // the position up to which the streams have handed their data to yamux
+	written   int64 // the position up to which yamux has written it
+	pinged    int64 // the position of the last ping
+	confirmed int64 // the position of the last ping that was answered
+	limitedAt int64 // the position at which a stream last had to wait
+
+	pings     []ping // that are not answered yet, oldest first
+	lastID    uint32
+	shortest  time.Duration // of all round trips
+	measured  bool          // shortest is known
+	clearAt   time.Time     // when the last ping was sent that met no queue
+	lateAt    time.Time     // when the last one was answered that met one
+	lateSince time.Time     // when the first of an unbroken run of those was answered, or zero
+	slowUntil time.Time
+}
+
+// ping follows data, so its answer shows that the data has arrived.
+type ping struct {
+	id       uint32
+	sent     time.Time
+	position int64
+	ahead    int64 // bytes that were on their way
+}
+
+// portion returns how many bytes a stream writes at a time, and after how many a ping follows.
+func (w *window) portion() int { return int(w.size / 3) }
+
+// admit reports whether a write of this size may begin, and notes if it may not.
+func (w *window) admit(bytes int) bool {
+	limit := w.size
+	if bytes <= smallWrite {
+		limit *= 4
+	}
+	if w.queued-w.confirmed < limit {
+		return true
+	}
+	w.limitedAt = w.queued
+	return false
+}
+
+func (w *window) hasRoom() bool { return w.queued-w.confirmed < w.size }
+
+// wrote counts data that yamux writes, and reports whether a ping has to follow it.
+func (w *window) wrote(bytes int) bool {
+	w.written += int64(bytes)
+	return w.written-w.pinged >= int64(w.portion())
+}
+
+// addPing notes a ping that follows all data so far, and returns its id.
+func (w *window) addPing(now time.Time) uint32 {
+	if len(w.pings) == maxPings {
+		w.pings = slices.Delete(w.pings, 0, 1)
+	}
+	w.lastID++
+	id := w.lastID | ownPing
+	w.pinged = w.written
+	w.pings = append(w.pings, ping{id: id, sent: now, position: w.written, ahead: w.written - w.confirmed})
+	return id
+}
+
+// isClear reports whether there were round trips since a time, and none of them has met a queue.
+func (w *window) isClear(since, now time.Time) bool {
+	return !w.clearAt.Before(since) && w.lateAt.Before(since) && !w.isOverdue(now)
+}
+
+// isOverdue reports whether the answer to a ping can no longer be prompt.
+func (w *window) isOverdue(now time.Time) bool {
+	return len(w.pings) > 0 && !isPrompt(now.Sub(w.pings[0].sent), w.shortest)
+}
+
+// answer takes the answer to a ping. While the window holds streams back, it grows as in TCP's slow start, but never
+// beyond what the link would carry in the time that is allowed. A late answer also shrinks it to that.
+func (w *window) answer(id uint32, now time.Time) {
+	at := slices.IndexFunc(w.pings, func(p ping) bool { return p.id == id })
+	if at < 0 {
+		return
+	}
+	p := w.pings[at]
+	w.pings = slices.Delete(w.pings, 0, at+1)
+	took := now.Sub(p.sent)
+	if !w.measured || took < w.shortest {
+		w.shortest = took
+		w.measured = true
+	}
+	w.noteDelay(p, now)
+	allowed := w.shortest + min(w.shortest, queueTime) + queueTime
+	isLimiting := w.limitedAt > w.confirmed && p.ahead >= minWindow/3
+	if isLimiting {
+		w.size += p.position - w.confirmed
+	}
+	if isLimiting || took > allowed {
+		carried := float64(p.ahead) * allowed.Seconds() / max(took, time.Microsecond).Seconds()
+		w.size = int64(max(min(float64(w.size), carried, maxWindow), minWindow))
+	}
+	w.confirmed = p.position
+}
+
+// noteDelay notes whether the round trip of a ping has met a queue. A pause of the process delays all pings that are on
+// their way, so a queue is standing only if it also delays one that was sent afterwards.
+func (w *window) noteDelay(p ping, now time.Time) {
+	took := now.Sub(p.sent)
+	if isPrompt(took, w.shortest) {
+		w.clearAt = p.sent
+		w.lateSince = time.Time{}
+		return
+	}
+	w.lateAt = now
+	if w.lateSince.IsZero() {
+		w.lateSince = now
+	}
+	if !p.sent.Before(w.lateSince) && p.ahead <= slowWindow {
+		w.slowUntil = now.Add(slowFor + took)
+	}
+}

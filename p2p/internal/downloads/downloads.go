@@ -1,0 +1,281 @@
+// Package downloads keeps a full link from carrying the same bytes twice.
+//
+// Gossip, sync, the finalizer and the relay of transactions all fetch from whichever peer they choose. That makes a
+// node fast, and safe from a slow peer, for as long as its link has room. A node cannot know beforehand whether a
+// download is slow because of the peer or because of its own link, so it lets a second one try, under one rule:
+//
+// Of two downloads of the same thing that have both run for two seconds, the one with fewer bytes gives way, unless it
+// is more than twice as fast. All blocks from one peer count as the same thing, since they share a connection and
+// often their transactions. Transactions compete with every other download, and give way to blocks.
+//
+// A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of its speed.
+// Downloads over a fast link end before any of this applies. Giving way wastes little, since package peerlink keeps
+// queues short.
+package downloads
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
+)
+
+const (
+	// Trial is how long a download runs before it is compared with others.
+	Trial = 2 * time.Second
+	// checkInterval is how often it is compared from then on.
+	checkInterval = Trial / 4
+	// A peer that has given way waits for at least shortestWait, and until all such trials cost a twentieth of the link.
+	shortestWait = 2 * time.Minute
+	longestWait  = 16 * time.Minute
+	// leftover is about what still arrives of a download that has given way.
+	leftover = 24 << 10
+)
+
+// ErrGaveWay means that another download has the link, or has brought what this one was for. No peer is to blame.
+var ErrGaveWay = errors.New("another download comes first")
+
+// Kind is what a download carries.
+type Kind int
+
+// These are the kinds of downloads.
+const (
+	Blocks       Kind = iota + 1 // whole blocks, or the missing transactions of one
+	Headers                      // the headers after a block
+	Transactions                 // transactions that wait for a block, or their ids
+)
+
+// Want describes a download.
+type Want struct {
+	Kind Kind
+	Peer peer.ID
+	Keys []chain.Hash // the blocks, or the one that the headers follow
+	// HeadStart is how many bytes of a block are here already.
+	HeadStart int64
+	// IsSlow is whether round trips to the peer wait in a queue.
+	IsSlow bool
+	// IsNeedless reports whether the download brings only what the node has. It may be nil.
+	IsNeedless func() bool
+}
+
+// competesWith reports whether w has to give way to another download that is ahead.
+func (w Want) competesWith(other Want) bool {
+	isShared := func(key chain.Hash) bool { return slices.Contains(other.Keys, key) }
+	isSame := w.Peer == other.Peer || slices.ContainsFunc(w.Keys, isShared)
+	return w.Kind == Transactions || w.Kind == other.Kind && isSame
+}
+
+// Table holds the running downloads of a node. Its zero value is ready, and it is safe for concurrent use.
+type Table struct {
+	mu      sync.Mutex
+	running []*Download       // guarded by mu, and so are their fields; oldest first
+	losses  map[peer.ID]*loss // guarded by mu
+	load    load              // guarded by mu
+}
+
+// loss says that a peer was not much faster than another download.
+type loss struct {
+	at   time.Time
+	rate float64 // the highest that the winner has had
+}
+
+// Download is one entry of a Table.
+type Download struct {
+	want    Want
+	table   *Table
+	began   time.Time
+	bytes   int64
+	recent  fading // bytes
+	timer   *time.Timer
+	giveWay func()
+}
+
+// rate returns the recent bytes a second.
+func (d *Download) rate(now time.Time) float64 {
+	return d.recent.at(now, rateMemory) / max(fadedTime(now.Sub(d.began), rateMemory), time.Millisecond.Seconds())
+}
+
+// isAheadOf reports whether d comes before a competing download that has a number of bytes.
+func (d *Download) isAheadOf(other Want, bytes int64) bool {
+	if d.want.Kind != other.Kind {
+		return true // Only transactions compete with another kind.
+	}
+	return d.want.HeadStart+d.bytes >= other.HeadStart+bytes
+}
+
+// Begin adds a download, or returns ErrGaveWay if it has to wait. The table calls giveWay, from another goroutine, if
+// the download has to end. The caller reads through Download.Read, and finally calls Download.End.
+func (t *Table) Begin(want Want, giveWay func()) (*Download, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	if t.mustWait(want, now) || t.isCrowded(want) {
+		return nil, ErrGaveWay
+	}
+	d := &Download{want: want, table: t, began: now, giveWay: giveWay}
+	d.timer = time.AfterFunc(Trial, d.check)
+	t.running = append(t.running, d)
+	return d, nil
+}
+
+// mustWait reports whether a peer would give way again as it did lately. The caller holds mu.
+func (t *Table) mustWait(want Want, now time.Time) bool {
+	lost, ok := t.losses[want.Peer]
+	if !ok {
+		return false
+	}
+	since := now.Sub(lost.at)
+	leftovers := time.Duration(float64(len(t.losses)*leftover) / max(lost.rate, transfer.Floor) * float64(time.Second))
+	if since >= min(max(20*leftovers, shortestWait), longestWait) {
+		return false
+	}
+	mustWait := false
+	for _, d := range t.running {
+		if !want.competesWith(d.want) || !d.isAheadOf(want, 0) {
+			continue
+		}
+		isMeasured := now.Sub(d.began) >= Trial
+		if isMeasured {
+			lost.rate = max(lost.rate, d.rate(now))
+		}
+		isSettled := isMeasured && since >= 2*leftovers // Until those have arrived, the winner is slow.
+		keepsPace := !isSettled || d.rate(now) >= lost.rate/4
+		mustWait = mustWait || keepsPace
+	}
+	if mustWait && want.Kind != Transactions {
+		t.load.addSender(want.Peer)
+	}
+	return mustWait
+}
+
+// isCrowded reports whether a download over a slow link would be the second trial at a time. Several would starve each
+// other before any of them had bytes to compare. The caller holds mu.
+func (t *Table) isCrowded(want Want) bool {
+	competing := 0
+	for _, d := range t.running {
+		if d.want.Kind == want.Kind && want.competesWith(d.want) {
+			competing++
+		}
+	}
+	return want.IsSlow && competing >= 2
+}
+
+// Await waits until a download that has given way may begin again, or ctx ends. It reports whether that is because no
+// competing download is left.
+func (t *Table) Await(ctx context.Context, want Want) (isAlone bool) {
+	for ctx.Err() == nil {
+		t.mu.Lock()
+		mustWait := t.mustWait(want, time.Now()) || t.isCrowded(want)
+		isAlone = !slices.ContainsFunc(t.running, func(d *Download) bool { return want.competesWith(d.want) })
+		t.mu.Unlock()
+		if !mustWait {
+			break
+		}
+		select {
+		case <-time.After(checkInterval / 2):
+		case <-ctx.Done():
+		}
+	}
+	return isAlone
+}
+
+// check makes a download give way if it has to, and otherwise schedules the next check.
+func (d *Download) check() {
+	isNeedless := d.want.IsNeedless != nil && d.want.IsNeedless()
+	t := d.table
+	t.mu.Lock()
+	if !slices.Contains(t.running, d) {
+		t.mu.Unlock()
+		return
+	}
+	now := time.Now()
+	winner := t.winnerOver(d, now)
+	if winner != nil {
+		t.noteLoss(d.want.Peer, winner.rate(now), now)
+	}
+	ends := isNeedless || winner != nil
+	if ends {
+		t.remove(d) // at once, so that two equal downloads do not both give way
+	} else {
+		d.timer.Reset(checkInterval)
+	}
+	t.mu.Unlock()
+	if ends {
+		d.giveWay()
+	}
+}
+
+// winnerOver returns a download to which d has to give way, or nil. One that has no bytes yet takes nothing from the
+// link, and shows nothing about it. The caller holds mu.
+func (t *Table) winnerOver(d *Download, now time.Time) *Download {
+	if d.bytes == 0 {
+		return nil
+	}
+	for _, other := range t.running {
+		if other == d || now.Sub(other.began) < Trial || !d.want.competesWith(other.want) {
+			continue
+		}
+		if other.isAheadOf(d.want, d.bytes) && other.rate(now) >= d.rate(now)/2 {
+			return other
+		}
+	}
+	return nil
+}
+
+// noteLoss remembers that a peer has given way to a download with a rate. The caller holds mu.
+func (t *Table) noteLoss(id peer.ID, rate float64, now time.Time) {
+	maps.DeleteFunc(t.losses, func(_ peer.ID, old *loss) bool { return now.Sub(old.at) >= longestWait })
+	if t.losses == nil {
+		t.losses = map[peer.ID]*loss{}
+	}
+	t.losses[id] = &loss{at: now, rate: rate}
+}
+
+// remove takes a download out of the table. The caller holds mu.
+func (t *Table) remove(d *Download) {
+	d.timer.Stop()
+	t.running = slices.DeleteFunc(t.running, func(other *Download) bool { return other == d })
+}
+
+// Progress returns how many bytes have arrived, and for how long the download has run.
+func (d *Download) Progress() (bytes int64, took time.Duration) {
+	d.table.mu.Lock()
+	defer d.table.mu.Unlock()
+	return d.bytes, time.Since(d.began)
+}
+
+// End removes the download. It may be called more than once.
+func (d *Download) End() {
+	d.table.mu.Lock()
+	defer d.table.mu.Unlock()
+	d.table.remove(d)
+}
+
+// Read reads from the stream of the download, and counts the bytes and the wait for them.
+func (d *Download) Read(stream io.Reader, b []byte) (int, error) {
+	t := d.table
+	isChain := d.want.Kind != Transactions && d.bytes > 0 // The wait for the first byte is a round trip.
+	if isChain {
+		t.mu.Lock()
+		t.load.beginRead(time.Now())
+		t.mu.Unlock()
+	}
+	n, err := stream.Read(b)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	d.bytes += int64(n)
+	d.recent.add(float64(n), now, rateMemory)
+	if isChain {
+		t.load.endRead(d.want.Peer, n, now)
+	}
+	return n, err
+}

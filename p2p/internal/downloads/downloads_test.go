@@ -1,0 +1,139 @@
+package downloads
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// flow is a download whose bytes arrive at a rate that a test can change.
+type flow struct {
+	rate    atomic.Int64 // bytes a second
+	gaveWay atomic.Bool
+}
+
+func (f *flow) Read([]byte) (int, error) {
+	time.Sleep(100 * time.Millisecond)
+	return int(f.rate.Load() / 10), nil
+}
+
+func begin(t *testing.T, table *Table, want Want, rate int64) *flow {
+	t.Helper()
+	f := &flow{}
+	f.rate.Store(rate)
+	d, err := table.Begin(want, func() { f.gaveWay.Store(true) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		defer d.End()
+		for !f.gaveWay.Load() && t.Context().Err() == nil {
+			_, _ = d.Read(f, nil)
+		}
+	})
+	t.Cleanup(reading.Wait)
+	return f
+}
+
+func block(from peer.ID, number byte) Want {
+	return Want{Kind: Blocks, Peer: from, Keys: []chain.Hash{{number}}}
+}
+
+func TestWhichDownloadGivesWay(t *testing.T) {
+	withHeadStart := block("b", 1)
+	withHeadStart.HeadStart = 500_000
+	transactions := Want{Kind: Transactions, Peer: "a"}
+	for _, c := range []struct {
+		name                  string
+		first, second         Want
+		firstRate, secondRate int64
+		want                  []bool
+	}{
+		{"a copy at the same rate", block("a", 1), block("b", 1), 10_000, 10_000, []bool{false, true}},
+		{"a copy that is a little faster", block("a", 1), block("b", 1), 10_000, 15_000, []bool{false, true}},
+		{"a healthy peer after a trickling one", block("a", 1), block("b", 1), 1000, 8000, []bool{true, false}},
+		{"a copy that has no bytes yet", block("a", 1), block("b", 1), 10_000, 0, []bool{false, false}},
+		{"another block", block("a", 1), block("b", 2), 10_000, 10_000, []bool{false, false}},
+		{"the rest of a block that is half here", block("a", 1), withHeadStart, 10_000, 10_000, []bool{true, false}},
+		{"a block after transactions", transactions, block("b", 1), 10_000, 10_000, []bool{true, false}},
+		{"a trickling block after transactions", transactions, block("b", 1), 10_000, 1000, []bool{false, false}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table := &Table{}
+				first := begin(t, table, c.first, c.firstRate)
+				time.Sleep(10 * time.Second)
+				second := begin(t, table, c.second, c.secondRate)
+				time.Sleep(10 * time.Second)
+				if got := []bool{first.gaveWay.Load(), second.gaveWay.Load()}; !slices.Equal(got, c.want) {
+					t.Errorf("want %v, got %v", c.want, got)
+				}
+			})
+		})
+	}
+}
+
+func TestOneOfEqualDownloadsGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &Table{}
+		var flows []*flow
+		for _, id := range []peer.ID{"a", "b", "c"} {
+			flows = append(flows, begin(t, table, block(id, 1), 5000))
+		}
+		time.Sleep(2 * Trial)
+		if left := slices.DeleteFunc(flows, func(f *flow) bool { return f.gaveWay.Load() }); len(left) != 1 {
+			t.Errorf("want one download, got %d", len(left))
+		}
+	})
+}
+
+func TestLoserWaitsUntilTheWinnerSlowsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &Table{}
+		winner := begin(t, table, block("a", 1), 20_000)
+		time.Sleep(5 * time.Second)
+		begin(t, table, block("b", 1), 20_000)
+		time.Sleep(30 * time.Second)
+		if _, err := table.Begin(block("b", 1), nil); !errors.Is(err, ErrGaveWay) {
+			t.Fatalf("want the loser to wait, got %v", err)
+		}
+		link := table.BusyLink()
+		if !link.IsOwnLimit() || link.BytesPerSecond < 19_000 || link.BytesPerSecond > 22_000 {
+			t.Errorf("want a full link of 20 kB a second, got %+v", link)
+		}
+		winner.rate.Store(600)
+		began := time.Now()
+		if isAlone := table.Await(t.Context(), block("b", 1)); isAlone || time.Since(began) > 2*rateMemory {
+			t.Errorf("the loser has waited for %v, and is alone: %t", time.Since(began), isAlone)
+		}
+		time.Sleep(time.Minute)
+		if link := table.BusyLink(); link != nil {
+			t.Errorf("a trickle makes the link busy: %+v", link)
+		}
+	})
+}
+
+func TestNeedlessDownloadEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isStored atomic.Bool
+		want := block("a", 1)
+		want.IsNeedless = isStored.Load
+		f := begin(t, &Table{}, want, 1000)
+		time.Sleep(time.Minute)
+		before := f.gaveWay.Load()
+		isStored.Store(true)
+		time.Sleep(time.Second)
+		if before || !f.gaveWay.Load() {
+			t.Errorf("it has ended before the block was stored: %t, and afterwards: %t", before, f.gaveWay.Load())
+		}
+	})
+}

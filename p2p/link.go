@@ -1,0 +1,94 @@
+package p2p
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
+)
+
+var _ wiring.MeasuringNetwork = client{}
+
+// BusyLink implements wiring.MeasuringNetwork.
+func (c client) BusyLink() *wiring.BusyLink {
+	link, slow := c.n.downloads.BusyLink(), c.slowMajority()
+	if slow == nil {
+		return link
+	}
+	if link == nil {
+		link = &wiring.BusyLink{}
+	}
+	for _, id := range slow {
+		if !slices.Contains(link.Senders, id) {
+			link.Senders = append(link.Senders, id)
+		}
+	}
+	return link
+}
+
+// slowMajority returns the peers whose round trips wait in a queue, if these are several, and most of the peers. The
+// queue is then probably that of this node's own link.
+func (c client) slowMajority() []peer.ID {
+	peers := c.n.Handshaked()
+	all := len(peers)
+	slow := slices.DeleteFunc(peers, func(id peer.ID) bool { return !c.IsSlow(id) })
+	if len(slow) < 2 || len(slow) <= all/2 {
+		return nil
+	}
+	return slow
+}
+
+// IsSlow implements wiring.MeasuringNetwork.
+func (c client) IsSlow(id peer.ID) bool {
+	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsSlow() })
+}
+
+// directVotesOnly lets a slow link carry only the votes that one validator sends to another itself. Each of a node's
+// peers would pass on every vote, and those copies alone can fill such a link. The peer asks for what it lacks (protocol §12.7).
+type directVotesOnly struct{ n *Network }
+
+// RuleFor implements frames.Rewriter.
+func (o directVotesOnly) RuleFor(_ context.Context, id peer.ID) frames.Rule {
+	rule := slowLinkRule{ledger: o.n.ledger, to: chain.Address(id.String()), own: []byte(`"from":"` + o.n.host.ID().String() + `"`)}
+	for _, c := range o.n.host.Network().ConnsToPeer(id) {
+		rule.links = append(rule.links, peerlink.Of(c))
+	}
+	return rule
+}
+
+type slowLinkRule struct {
+	ledger Ledger
+	to     chain.Address
+	links  []peerlink.Link
+	own    []byte // is in the votes of this node
+}
+
+// MayChange implements frames.Rule.
+func (r slowLinkRule) MayChange(frame []byte) bool {
+	return slices.ContainsFunc(r.links, peerlink.Link.IsSlow) && bytes.Contains(frame, []byte(topicFinality))
+}
+
+// Apply implements frames.Rule. It also removes the announcements of votes, which the node would then not send.
+func (r slowLinkRule) Apply(rpc *pb.RPC, _ func(*pb.RPC) error) (bool, error) {
+	isToValidator := r.ledger.Final().Validators[r.to] > 0
+	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool {
+		isDirect := isToValidator && bytes.Contains(m.Data, r.own)
+		return m.GetTopic() == topicFinality && !isDirect
+	})
+	if c := rpc.Control; c != nil {
+		c.Ihave = slices.DeleteFunc(c.Ihave, func(i *pb.ControlIHave) bool { return i.GetTopicID() == topicFinality })
+		if proto.Size(c) == 0 {
+			rpc.Control = nil
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,159 @@
+package p2p
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+const megabyte = 1_000_000
+
+// twoHosts are a host on a fast link, which answers some protocols of the test, and one on a slow link.
+type twoHosts struct {
+	fast, slow               host.Host
+	fastMachine, slowMachine *simnet.Machine
+	replied                  chan error // the result of each reply of a megabyte
+}
+
+// connectOver connects two hosts. The slow one has libp2p's defaults if isStock is set.
+func connectOver(t *testing.T, bitsPerSecond float64, isStock bool) *twoHosts {
+	lan, _ := networks.Load(t)
+	p := &twoHosts{replied: make(chan error, 1)}
+	p.fastMachine = must(lan.(*simnet.Network).AddMachine(0, simnet.Bandwidth{Up: 1e9, Down: 1e9}))
+	p.slowMachine = must(lan.(*simnet.Network).AddMachine(0, simnet.Bandwidth{Up: bitsPerSecond, Down: bitsPerSecond}))
+	p.fast = must(NewHost(HostConfig{Key: newKey(), Options: p.fastMachine.HostOptions()}))
+	if isStock {
+		p.slow = must(libp2p.New(append(p.slowMachine.HostOptions(), libp2p.NoListenAddrs)...))
+	} else {
+		p.slow = must(NewHost(HostConfig{Key: newKey(), Options: p.slowMachine.HostOptions()}))
+	}
+	t.Cleanup(func() { _ = errors.Join(p.fast.Close(), p.slow.Close()) })
+	p.fast.SetStreamHandler("/large", func(st network.Stream) {
+		_, err := peerstream.Guard(st).Write(make([]byte, megabyte))
+		p.replied <- errors.Join(err, st.Close())
+	})
+	p.fast.SetStreamHandler("/small", func(st network.Stream) { peerstream.Reply(st, []byte("x")) })
+	p.fast.SetStreamHandler("/never", func(network.Stream) {})
+	addr := ma.StringCast(fmt.Sprintf("/ip4/%s/tcp/9470", p.fastMachine.Addr()))
+	must(0, p.fast.Network().Listen(addr))
+	must(0, p.slow.Connect(t.Context(), peer.AddrInfo{ID: p.fast.ID(), Addrs: []ma.Multiaddr{addr}}))
+	time.Sleep(10 * time.Second)
+	return p
+}
+
+func TestLargeAnswerCrossesTheSlowestLinkBesideSmallOnes(t *testing.T) {
+	for _, isStock := range []bool{false, true} {
+		t.Run(fmt.Sprint("stock=", isStock), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				p := connectOver(t, 8*transfer.LinkFloor, isStock)
+				began := time.Now()
+				large := must(peerstream.Open(t.Context(), p.slow, p.fast.ID(), "/large"))
+				read := make(chan int64)
+				go func() {
+					n, _ := io.Copy(io.Discard, peerstream.Guard(large))
+					read <- n
+				}()
+				time.Sleep(30 * time.Second)
+				asked := time.Now()
+				small := must(p.slow.NewStream(t.Context(), p.fast.ID(), "/small"))
+				if answer, err := io.ReadAll(small); len(answer) != 1 || time.Since(asked) > 10*time.Second {
+					t.Errorf("the small answer took %v: %q, %v", time.Since(asked), answer, err)
+				}
+				n, err := <-read, <-p.replied
+				if took := time.Since(began); n != megabyte || err != nil || took > 1.1*megabyte/transfer.LinkFloor*time.Second {
+					t.Errorf("%d bytes arrived in %v, and the sender got %v", n, took, err)
+				}
+			})
+		})
+	}
+}
+
+func TestCancelledAnswerSoonLeavesTheLink(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		p := connectOver(t, 64e3, false)
+		large := must(peerstream.Open(t.Context(), p.slow, p.fast.ID(), "/large"))
+		must(io.CopyN(io.Discard, large, 100_000))
+		link := peerlink.Of(large.Conn())
+		before := link.Received()
+		must(0, large.Reset())
+		time.Sleep(time.Minute)
+		if after := link.Received() - before; after > 32<<10 {
+			t.Errorf("%d bytes have arrived after the reset", after)
+		}
+	})
+}
+
+func TestTransferEndsBySilenceOrBelowTheFloor(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		bits     float64
+		protocol protocol.ID
+		isCut    bool
+		want     error
+		from, to time.Duration
+	}{
+		{"a dead peer", 1e9, "/never", true, peerstream.ErrSilent, transfer.Silence, transfer.Silence + 2*time.Second},
+		{"a withheld answer", 1e9, "/never", false, peerstream.ErrWithheld, transfer.Silence, transfer.Silence + 2*time.Second},
+		{"half of the floor", 4 * transfer.Floor, "/large", false, peerstream.ErrTooSlow, transfer.Grace, 2 * transfer.Grace},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				p := connectOver(t, 1e9, false)
+				p.slowMachine.SetBandwidth(simnet.Bandwidth{Up: 1e9, Down: c.bits})
+				st := must(peerstream.Open(t.Context(), p.slow, p.fast.ID(), c.protocol))
+				if c.isCut {
+					p.fastMachine.PowerOff()
+				}
+				began := time.Now()
+				_, err := peerstream.Fetch(t.Context(), st, nil, megabyte)
+				if took := time.Since(began); !errors.Is(err, c.want) || took < c.from || took > c.to {
+					t.Errorf("want %q after %v to %v, got %v after %v", c.want, c.from, c.to, err, took)
+				}
+				if reason := reputation.ReasonOf(err); reason != reputation.ReasonStalled {
+					t.Errorf("want the reason %q, got %q", reputation.ReasonStalled, reason)
+				}
+			})
+		})
+	}
+}
+
+func TestBytesOfAQUICConnectionAreCounted(t *testing.T) {
+	a, b := newTestHost(t), newTestHost(t)
+	must(0, a.Network().Listen(ma.StringCast("/ip4/127.0.0.1/udp/0/quic-v1")))
+	a.SetStreamHandler("/large", func(st network.Stream) { peerstream.Reply(st, make([]byte, megabyte)) })
+	must(0, b.Connect(t.Context(), peer.AddrInfo{ID: a.ID(), Addrs: a.Addrs()}))
+	st := must(b.NewStream(t.Context(), a.ID(), "/large"))
+	must(io.ReadAll(st))
+	if received := peerlink.Of(st.Conn()).Received(); received < megabyte {
+		t.Errorf("want at least a megabyte, got %d bytes", received)
+	}
+}
+
+func TestPaddedAnswerIsBad(t *testing.T) {
+	header := zstd.Header{Skippable: true, SkippableSize: 1000}
+	padding := append(must(header.AppendTo(nil)), make([]byte, header.SkippableSize)...)
+	err := new(compression).decompress(bytes.NewReader(bytes.Repeat(padding, 1000)), func(r io.Reader) error {
+		_, err := io.ReadAll(r)
+		return err
+	})
+	if reputation.ReasonOf(err) != reputation.ReasonBadAnswer {
+		t.Errorf("want a bad answer, got %v", err)
+	}
+}

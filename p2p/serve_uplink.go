@@ -1,0 +1,82 @@
+package p2p
+
+import (
+	"context"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
+)
+
+// If many peers fetch from a slow uplink at once, each answer can fall below the floor, and none of them would ever end.
+// So when the answer that has come furthest gets less than half of the slowest link,
+// the others have to wait. Their peers mostly get the data
+// from the peer that was served first.
+const (
+	minUplinkRate = transfer.LinkFloor / 2
+	// uplinkCheck is how often that is checked, and how long an answer runs before it counts.
+	uplinkCheck = 5 * time.Second
+	uplinkWait  = 30 * time.Second
+)
+
+// mayBeLarge reports whether a request asks for blocks or transactions.
+func mayBeLarge(request any) bool {
+	switch request.(type) {
+	case blocksRequest, blockTxsRequest, transactionsRequest, wholePoolRequest:
+		return true
+	}
+	return false
+}
+
+// isUplinkTaken reports whether a stream has to leave the node's uplink to another one. A peer with a quick round trip
+// never has to, so slow readers cannot keep it out.
+func (s *server) isUplinkTaken(st *syncStream) bool {
+	first, rate := s.slots.furthest()
+	if first == nil || first == st || rate >= minUplinkRate {
+		return false
+	}
+	return s.n.client.IsSlow(st.peer) && s.n.client.slowMajority() != nil
+}
+
+// awaitUplink reports whether the uplink becomes free for a stream within uplinkWait. Refusing at once would fill the
+// link with repeated requests.
+func (s *server) awaitUplink(ctx context.Context, st *syncStream) bool {
+	for began := time.Now(); s.isUplinkTaken(st); sleep(ctx, uplinkCheck, nil) {
+		if ctx.Err() != nil || time.Since(began) >= uplinkWait {
+			return false
+		}
+	}
+	return true
+}
+
+// shareUplink resets a stream as soon as it has to leave the uplink to another one. The result ends that watch.
+func (s *server) shareUplink(st *syncStream) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	first := time.AfterFunc(uplinkCheck, func() {
+		for ctx.Err() == nil {
+			if s.isUplinkTaken(st) {
+				_ = st.Reset()
+				return
+			}
+			sleep(ctx, uplinkCheck, nil)
+		}
+	})
+	return func() {
+		first.Stop()
+		cancel()
+	}
+}
+
+// furthest returns the stream that has sent most, and its bytes a second. It returns nil if that stream is new.
+func (s *slots) furthest() (first *syncStream, rate float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, st := range s.served {
+		if first == nil || st.Moved() > first.Moved() {
+			first = st
+		}
+	}
+	if first == nil || time.Since(first.since) < uplinkCheck {
+		return nil, 0
+	}
+	return first, float64(first.Moved()) / time.Since(first.since).Seconds()
+}
