@@ -78,7 +78,7 @@ func (c *Client) localAccess(ctx context.Context) (access, error) {
 	challenge := rand.Text()
 	req.Header.Set(token.ChallengeHeader, challenge)
 	req.Header.Set("Connection", token.ChallengeHeader)
-	resp, err := c.HTTP.Do(req)
+	resp, err := c.do(c.HTTP, req, jsonType)
 	if err != nil {
 		return access{}, c.unreachable(errors.Unwrap(err))
 	}

@@ -17,11 +17,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/receiptcheck"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/apilist"
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
-	callTimeout      = 30 * time.Second // of each call except streams
+	callTimeout      = 30 * time.Second // until an answer begins, from the end of the upload
 	maxResponseBytes = 32 << 20         // a page of blocks and one more block
 	adminPath        = "/v1/admin/"
 	statusPath       = "/v1/status"
@@ -31,10 +32,15 @@ const (
 	batchPath        = submitPath + "/batch"
 	jsonType         = "application/json"
 	linesType        = "application/x-ndjson"
+	eventsType       = "text/event-stream"
 )
 
 // Client calls the API of one node at a time. It is safe for concurrent use. Its methods return a *Problem
 // if the node refuses, an *UnreachableError if no node answers, and the context's error.
+//
+// A call may take any time while its bytes move. It fails if the answer has not begun 30 seconds after the upload has
+// last advanced, if the answer stops for 10 seconds, or if the call takes two minutes longer than its bytes need
+// at 500 bytes a second. For a fixed limit, give the context a deadline.
 type Client struct {
 	// HTTP sends the requests. Replace it only before the first call.
 	HTTP *http.Client
@@ -60,7 +66,8 @@ type Client struct {
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
 	limits   rateLimits                // of a proxy
 
-	tlsTransport atomic.Pointer[derivedTransport] // nil until httpFor needs it
+	tlsTransport apitransport.Default
+	activity     apitransport.Activity // of all requests to the node
 
 	highWater highWater
 	missed    atomic.Pointer[time.Time]            // when noteMiss has last reported a miss
@@ -196,7 +203,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 		req.Header.Set(chainview.AccountHeader, string(covered.key))
 	}
 	mark := c.highWater.mark()
-	resp, err := c.httpFor(to.url).Do(req)
+	resp, err := c.do(c.httpFor(to.url), req, wantType)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, c.unreachable(errors.Unwrap(err))
 	}

@@ -80,7 +80,7 @@ const PeerGone = PeerDisconnected
 // Deprecated: Use PeerHandshaking.
 const PeerGreeting = PeerHandshaking
 
-// Timeout limits each call except streams.
+// Timeout is how long a call waits for the beginning of its answer.
 //
 // Deprecated: The client applies it by itself. For a shorter limit, give the context a deadline.
 const Timeout = callTimeout

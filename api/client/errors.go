@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"syscall"
 
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 )
 
@@ -101,7 +102,7 @@ func (e *UnreachableError) Error() string {
 	case CodeNoNode:
 		return "no node answers at " + e.URL
 	case CodeTimeout:
-		if e.isProxied() {
+		if e.isProxied() || errors.Is(e.Err, apitransport.ErrTooSlow) {
 			break
 		}
 		return fmt.Sprintf("the node at %s does not answer in time", e.URL)

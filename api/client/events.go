@@ -229,10 +229,6 @@ type subscription struct {
 
 // connect yields the events of one connection, and returns why it ended.
 func (s *subscription) connect(ctx context.Context, node *Client) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(maxSilence, cancel)
-	defer silence.Stop()
 	var kinds []string
 	for _, kind := range s.kinds {
 		kinds = append(kinds, string(kind))
@@ -244,7 +240,7 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		query.Set("from", EventID(s.at))
 	}
 	var r reply
-	response, err := node.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream", &r)
+	response, err := node.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, eventsType, &r)
 	if hasStatus(err, http.StatusGone) {
 		return s.handleUnknownPosition(ctx, node, r, err)
 	}
@@ -260,7 +256,6 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 	lines.Buffer(make([]byte, 4096), maxEventBytes)
 	m := &Message{}
 	for lines.Scan() {
-		silence.Stop() // the caller may take any time
 		if len(lines.Bytes()) > 0 {
 			err = m.addLine(lines.Bytes())
 		} else {
@@ -273,7 +268,6 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		if err != nil {
 			return err
 		}
-		silence.Reset(maxSilence)
 	}
 	return passing(CodeUnreachable, "events of %s: %w", node.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }

@@ -118,14 +118,12 @@ func (c *Client) missesNodes() bool {
 
 // exchange sends one request to one node, and reads its response.
 func (c *Client) exchange(ctx context.Context, method, path string, body any) (r reply, err error) {
-	limited, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	response, err := c.open(limited, method, path, body, jsonType, &r)
+	response, err := c.open(ctx, method, path, body, jsonType, &r)
 	if p, ok := errors.AsType[*Problem](err); ok && p.BehindCode != "" {
 		r.pause = pauseOf(p)
 	}
 	if err != nil {
-		if limited.Err() != nil && ctx.Err() == nil { // The other connections of the pool may be dead too.
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil { // The other connections of the pool may be dead too.
 			c.httpFor(c.url).CloseIdleConnections()
 		}
 		return r, err

@@ -68,7 +68,7 @@ func (c *Client) noteProvedRecoveries(hashes []chain.Hash) error {
 
 // blockAt returns the hash of a block that one node has to have.
 func (c *Client) blockAt(ctx context.Context, height uint64) (chain.Hash, error) {
-	ctx, cancel := context.WithTimeout(unconfirmed(ctx), probeTimeout)
+	ctx, cancel := c.activity.WithTimeout(unconfirmed(ctx), probeTimeout)
 	defer cancel()
 	headers, err := c.Headers(ctx, height, 1)
 	if err != nil {

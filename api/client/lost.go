@@ -85,7 +85,7 @@ func (c *Client) maySplit() bool { return c.list != nil && !c.list.selector.HasV
 
 // confirmAbsence returns nil if one node of a list is certain to lack something.
 func confirmAbsence(ctx context.Context, node *Client, what string, ask presence) error {
-	ctx, cancel := context.WithTimeout(WaitWhileBehind(KeepTrying(ctx, 0, nil), 0), probeTimeout)
+	ctx, cancel := node.activity.WithTimeout(WaitWhileBehind(KeepTrying(ctx, 0, nil), 0), probeTimeout)
 	defer cancel()
 	has, lag, err := ask(ctx, node)
 	if lag != "" && !has {

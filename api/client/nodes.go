@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// probeTimeout is how long a node of a list may take for its status.
+	// probeTimeout is how long a node of a list may take for its status, while no other bytes move to or from it.
 	probeTimeout = 3 * time.Second
 	// rollCallTime is how long a node may ask the validators whether it is behind.
 	rollCallTime = 3 * time.Second
@@ -63,6 +63,7 @@ func newList(addresses []string) *Client {
 		Recoveries:    func(node int) chainview.Recoveries { return l.clients[node].adoptedRecoveries() },
 		Unusable:      c.warnOfUnusable,
 		IsFault:       isFault,
+		IsCrowdedOut:  func(node int, err error) bool { return l.clients[node].isCrowdedOut(err) },
 		IsUndelivered: func(err error) bool { return undelivered(err) || isLimited(err) },
 		Disputed:      func(d *failover.Dispute) { c.warn(Diagnosis{Code: CodeDisagreement, Detail: d.Describe(l.address)}) },
 		Changed:       func(s failover.State) { c.warn(Diagnosis{Code: CodeNodeChanged, Detail: l.describe(s).Detail}) },
@@ -211,10 +212,16 @@ func isFault(err error) bool {
 	return isDenied(err) || errors.As(err, new(*UnreachableError)) || hasStatus(err, http.StatusInternalServerError)
 }
 
+// isCrowdedOut reports whether a request has got no answer at all, although other bytes move to or from the node.
+func (c *Client) isCrowdedOut(err error) bool {
+	hasNoAnswer := CodeOf(err) == CodeTimeout || CodeOf(err) == CodeUnreachable
+	return hasNoAnswer && c.activity.HasMovedWithin(probeTimeout)
+}
+
 // identify asks a node for its status, within probeTimeout.
 func (c *Client) identify(ctx context.Context) (failover.Report, error) {
 	answers := &coverage{}
-	ctx, cancel := context.WithTimeout(answers.context(ctx), probeTimeout)
+	ctx, cancel := c.activity.WithTimeout(answers.context(ctx), probeTimeout)
 	defer cancel()
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -233,7 +240,7 @@ func (c *Client) probe(ctx context.Context) (report failover.Report, err error) 
 	if err != nil {
 		return report, err
 	}
-	slow, cancel := context.WithTimeout(ctx, rollCallTime+probeTimeout)
+	slow, cancel := c.activity.WithTimeout(ctx, rollCallTime+probeTimeout)
 	defer cancel()
 	why, err := c.behind(slow)
 	if err != nil {

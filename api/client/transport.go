@@ -7,22 +7,24 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 )
 
-// derivedTransport is a copy of http.DefaultTransport that notices dead connections. A program may replace base.
-type derivedTransport struct{ base, copy *http.Transport }
-
 // httpFor returns the client for a URL. That is Client.HTTP, unless the URL may lead to HTTP/2 and the
 // program has left the choice of a transport to us.
 func (c *Client) httpFor(url string) *http.Client {
-	base, isPlain := http.DefaultTransport.(*http.Transport)
-	if c.HTTP.Transport != nil || !isPlain || !strings.HasPrefix(strings.ToLower(url), "https:") {
+	if c.HTTP.Transport != nil || !strings.HasPrefix(strings.ToLower(url), "https:") {
 		return c.HTTP
 	}
-	derived := c.tlsTransport.Load()
-	if derived == nil || derived.base != base {
-		derived = &derivedTransport{base, apitransport.New(base)}
-		c.tlsTransport.Store(derived)
-	}
 	sender := *c.HTTP
-	sender.Transport = derived.copy
+	sender.Transport = c.tlsTransport.Get()
 	return &sender
+}
+
+// do sends a request with the limits for the media type of its answer.
+func (c *Client) do(sender *http.Client, req *http.Request, wantType string) (*http.Response, error) {
+	switch wantType {
+	case linesType: // a task of the node may work for any time between two lines
+		return sender.Do(req)
+	case eventsType:
+		return apitransport.Do(sender, req, apitransport.Limits{Answer: maxSilence, IsStream: true, Activity: &c.activity})
+	}
+	return apitransport.Do(sender, req, apitransport.Limits{Answer: callTimeout, Activity: &c.activity})
 }

@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"os"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 )
 
 // Error is the failure of a request that a variable has sent to a proxy.
@@ -61,6 +63,9 @@ func proxyOf(client *http.Client, target *url.URL) *url.URL {
 	sender := client.Transport
 	if sender == nil {
 		sender = http.DefaultTransport
+	}
+	if ours, ok := sender.(*apitransport.Transport); ok {
+		sender = ours.Transport
 	}
 	transport, ok := sender.(*http.Transport)
 	if !ok || transport.Proxy == nil || target == nil {

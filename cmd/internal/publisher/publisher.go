@@ -25,7 +25,7 @@ type Config struct {
 	KeyFile string             // is made if it is missing and Dir has no log; it must be outside of Dir
 	Policy  *checkpoint.Policy // whose witnesses to ask; may be nil
 
-	WitnessTimeout time.Duration    // for all requests to one witness in a round
+	WitnessTimeout time.Duration    // for all requests to one witness in a round, unless their bytes are moving
 	Now            func() time.Time // the clock
 }
 

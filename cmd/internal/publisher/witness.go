@@ -14,9 +14,11 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
 const (
@@ -27,8 +29,13 @@ const (
 // errConflict means that a witness has cosigned a history of this origin that is not ours.
 var errConflict = errors.New("it has cosigned another history of this log")
 
+// transport keeps the connections to all witnesses.
+var transport apitransport.Default
+
 // witnessClient follows no redirect, because that would turn the POST into a GET.
-var witnessClient = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+func witnessClient() *http.Client {
+	return &http.Client{Transport: transport.Get(), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
 
 // endpoint is a server of witnesses (c2sp.org/tlog-witness). It may have several keys of the policy.
 type endpoint struct {
@@ -124,11 +131,11 @@ func (p *Publisher) addCosignatures(ctx context.Context, c *checkpoint.Checkpoin
 
 // ask returns the signature lines of an endpoint, or nil, and notes how it has answered.
 func (p *Publisher) ask(ctx context.Context, e *endpoint, tree *tiles.Tree, size uint64, signed []byte) []byte {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.WitnessTimeout)
+	ctx, cancel := apitransport.WithTimeout(ctx, p.cfg.WitnessTimeout)
 	defer cancel()
 	lines, err := e.submit(ctx, tree, size, signed)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = envproxy.Explain(witnessClient, e.url, fmt.Errorf("%s has not answered in %s", e.url.Redacted(), p.cfg.WitnessTimeout))
+		err = envproxy.Explain(witnessClient(), e.url, fmt.Errorf("%s has not answered in %s", e.url.Redacted(), p.cfg.WitnessTimeout))
 	} else if errors.Is(err, errConflict) {
 		e.conflict = err
 	}
@@ -184,7 +191,7 @@ func (e *endpoint) submit(ctx context.Context, tree *tiles.Tree, size uint64, si
 
 // wrongAnswer returns the error for an answer that a forward proxy may have given in the witness's place.
 func (e *endpoint) wrongAnswer(format string, args ...any) error {
-	return envproxy.ExplainResponse(witnessClient, e.url, fmt.Errorf(format, args...))
+	return envproxy.ExplainResponse(witnessClient(), e.url, fmt.Errorf(format, args...))
 }
 
 func (e *endpoint) post(ctx context.Context, body []byte) (status int, answer []byte, err error) {
@@ -192,9 +199,9 @@ func (e *endpoint) post(ctx context.Context, body []byte) (status int, answer []
 	if err != nil {
 		return 0, nil, err
 	}
-	resp, err := witnessClient.Do(req)
+	resp, err := apitransport.Do(witnessClient(), req, apitransport.Limits{Answer: transfer.Grace}) // ask sets a shorter limit
 	if err != nil {
-		return 0, nil, fmt.Errorf("cannot reach %s: %w", e.url.Redacted(), envproxy.Explain(witnessClient, e.url, errors.Unwrap(err)))
+		return 0, nil, fmt.Errorf("cannot reach %s: %w", e.url.Redacted(), envproxy.Explain(witnessClient(), e.url, errors.Unwrap(err)))
 	}
 	defer resp.Body.Close()
 	if target, err := resp.Location(); err == nil && resp.StatusCode/100 == 3 {

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
@@ -210,7 +211,7 @@ func (s *shared[T]) join(ctx context.Context, key chain.Hash, fetch func(context
 	s.latest.Add(key, f)
 	go func() {
 		defer close(f.done)
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
+		ctx, cancel := apitransport.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
 		defer cancel()
 		s.slots <- struct{}{}
 		f.value, f.err = fetch(ctx)

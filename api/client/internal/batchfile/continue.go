@@ -8,6 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
@@ -37,7 +38,7 @@ func (f *File) checkContinue(ctx context.Context, s Chain) error {
 
 // checkSuccessors makes sure that the chain continues the last batches of the file only as the file does.
 func (f *File) checkSuccessors(ctx context.Context, node *client.Client, key chain.Address, last []record.Batch) error {
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	ctx, cancel := apitransport.WithTimeout(ctx, checkTime)
 	defer cancel()
 	for i, b := range last {
 		next, err := logchain.Next(ctx, node, key, loglink.HashOf(b.String()))

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 const (
-	// proofTime is how long the nodes have to prove their histories.
+	// proofTime is how long the nodes have to prove their histories, unless a proof is arriving slowly.
 	proofTime = 10 * time.Second
 	// remindAfter is the time between two reports of the same dispute.
 	remindAfter = 10 * time.Minute
@@ -35,7 +36,7 @@ func (s *Selector) compare(subject answer, callsWait bool) verdict {
 	if len(s.dissenters(subject, callsWait)) == 0 {
 		return verdict{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), proofTime)
+	ctx, cancel := apitransport.WithTimeout(context.Background(), proofTime)
 	defer cancel()
 	voters, invalid := s.voters(ctx, subject)
 	dispute, winners := decide(voters, func(a, b voter) bool { return s.haveOneHistory(ctx, a, b) })

@@ -1,7 +1,7 @@
 // Package failover chooses which of several nodes of one chain a client uses. It follows five rules:
 //
 //  1. It uses one node at a time. It leaves that node if a call or a probe fails, or if the node is
-//     behind while another one is not.
+//     behind while another one is not. A probe is not late while other bytes move to or from the node.
 //  2. When it changes nodes, it cancels all calls to the old one.
 //  3. It remembers the last settled block that the node in use has reported, and changes to a node that has
 //     this block and the same recoveries. It takes one that is behind only if the node in use has failed. It
@@ -80,6 +80,8 @@ type Config struct {
 	Unusable func(node int, why error)
 	// IsFault reports whether the error of a call is a reason to leave its node.
 	IsFault func(error) bool
+	// IsCrowdedOut, if not nil, reports whether a probe may have failed only because the node's other calls fill the link.
+	IsCrowdedOut func(node int, err error) bool
 	// IsUndelivered reports whether a submission with this error has certainly not reached its node.
 	IsUndelivered func(error) bool
 	// Disputed reports nodes with different histories, if the client goes on at its node nevertheless.
@@ -360,6 +362,7 @@ func (s *Selector) probe(at *session) {
 	}
 	s.mu.Unlock()
 	switch {
+	case a.err != nil && s.cfg.IsCrowdedOut != nil && s.cfg.IsCrowdedOut(at.node, a.err): // the next probe decides
 	case a.err != nil:
 		s.startSearch(at, nodeFailed, unfit)
 	case !isKnown:

@@ -17,11 +17,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-const fetchTimeout = 20 * time.Second // for each file
+const answerTimeout = 20 * time.Second // until a file begins to arrive
+
+// transport keeps the connections of all sources.
+var transport apitransport.Default
 
 // Source is where the files of a log are.
 type Source struct {
@@ -60,8 +64,6 @@ func (s *Source) name(path string) string {
 
 // read returns a file of at most limit bytes. If there is none, the error matches fs.ErrNotExist.
 func (s *Source) read(ctx context.Context, path string, limit int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
 	f, err := s.open(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", s.name(path), err)
@@ -92,16 +94,20 @@ func (s *Source) open(ctx context.Context, path string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	sender := new(*http.DefaultClient)
+	if sender.Transport == nil {
+		sender.Transport = transport.Get()
+	}
+	resp, err := apitransport.Do(sender, req, apitransport.Limits{Answer: answerTimeout})
 	if err != nil {
-		return nil, envproxy.Explain(http.DefaultClient, req.URL, errors.Unwrap(err)) // a *url.Error repeats the address
+		return nil, envproxy.Explain(sender, req.URL, errors.Unwrap(err)) // a *url.Error repeats the address
 	}
 	if resp.StatusCode != http.StatusOK {
 		_ = resp.Body.Close()
-		return nil, envproxy.ExplainResponse(http.DefaultClient, req.URL, statusError(resp.StatusCode))
+		return nil, envproxy.ExplainResponse(sender, req.URL, statusError(resp.StatusCode))
 	}
 	body, err := unlessWebPage(resp.Body)
-	return body, envproxy.ExplainResponse(http.DefaultClient, req.URL, err)
+	return body, envproxy.ExplainResponse(sender, req.URL, err)
 }
 
 // errWebPage is the answer of a server that sends its start page for every file that it does not have.
