@@ -156,6 +156,37 @@ export async function fetchNode(path, options = {}) {
   return ["token_needed", "token_invalid"].includes(problem?.code) ? askForToken() : response;
 }
 
+// The rule by which a transfer ends, as in the node's package transfer.
+const SILENCE_MS = 30_000; // longer than there, because a browser holds back bytes until a block of TLS or gzip is complete
+const GRACE_MS = 120_000;
+const MS_PER_BYTE = 2; // at the floor
+
+/**
+ * Receives the whole body of a response. Before each piece, it says how long that may take.
+ * @param {Response} response @param {(ms: number) => void} allow
+ */
+async function receiveWhole(response, allow) {
+  if (response.body === null) return response;
+  const reader = response.body.getReader();
+  const pieces = [];
+  const began = performance.now();
+  let size = 0;
+  for (;;) {
+    allow(Math.min(SILENCE_MS, began + GRACE_MS + size * MS_PER_BYTE - performance.now()));
+    const { done, value } = await reader.read();
+    if (done) break;
+    pieces.push(value);
+    size += value.length;
+  }
+  const whole = new Uint8Array(size);
+  let at = 0;
+  for (const piece of pieces) {
+    whole.set(piece, at);
+    at += piece.length;
+  }
+  return new Response(size > 0 ? whole : null, { status: response.status, headers: response.headers });
+}
+
 /**
  * Sends a request and returns the result of read.
  * @template T
@@ -166,10 +197,16 @@ async function request(path, read, options = {}) {
   const { signal } = options;
   const end = new AbortController();
   const abort = () => end.abort();
-  const timer = setTimeout(abort, options.method ? 120_000 : 30_000); // an action of the lab takes a minute
+  let timer = 0;
+  const allow = (/** @type {number} */ ms) => {
+    clearTimeout(timer);
+    timer = window.setTimeout(abort, ms);
+  };
+  // A page cannot see an upload advance, so that gets its time at the floor. An action of the lab takes a minute.
+  allow(options.method ? GRACE_MS + MS_PER_BYTE * new Blob([/** @type {BlobPart} */ (options.body ?? "")]).size : 30_000);
   if (signal) signal.addEventListener("abort", abort);
   try {
-    const response = await fetchNode(path, { ...options, signal: end.signal });
+    const response = await receiveWhole(await fetchNode(path, { ...options, signal: end.signal }), allow);
     if (response.ok && hasType(response, "application/json")) return await read(response);
     throw await errorOf(response, options.method === "POST");
   } catch (error) {
