@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
@@ -279,7 +280,7 @@ func (h adminHandlers) runTask(name string, task func(context.Context, node.Prog
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
 		conn := http.NewResponseController(w)
-		if errors.Join(conn.SetReadDeadline(time.Time{}), conn.SetWriteDeadline(time.Time{})) != nil {
+		if httpguard.RemoveDeadlines(w) != nil { // of a server in which a program has mounted the API
 			panic(http.ErrAbortHandler)
 		}
 		write := func(p client.TaskProgress) { // fails only if the client has left, which ends r's context

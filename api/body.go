@@ -74,8 +74,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, erro
 	}
 	defer memory.transferred()
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(readTimeout)) // the wait for memory does not count; not every writer has deadlines
-	abort := func() { _ = control.SetReadDeadline(time.Now()) }
+	abort := func() { _ = control.SetReadDeadline(time.Now()) } // not every writer has deadlines
 	body := append(make([]byte, 0, size+bytes.MinRead), start...)
 	for buffer := bytes.NewBuffer(body); ; {
 		memory.transferring(abort)

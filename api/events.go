@@ -19,7 +19,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -320,8 +322,8 @@ func streamSSE(w http.ResponseWriter, r *http.Request, f *follower) error {
 		return nil
 	}
 	out := sseWriter{w, http.NewResponseController(w)}
-	if err := out.SetReadDeadline(time.Time{}); err != nil {
-		return fmt.Errorf("remove the read deadline: %w", err)
+	if err := httpguard.RemoveDeadlines(w); err != nil { // of a server in which a program has mounted the API
+		return fmt.Errorf("remove the deadlines: %w", err)
 	}
 	if f.waiting && out.ping(r.Context()) != nil { // this sends the headers, which the first event would
 		return nil
@@ -349,9 +351,6 @@ func (w sseWriter) send(_ context.Context, e client.Message) error {
 func (w sseWriter) ping(context.Context) error { return w.write([]byte(":\n\n")) }
 
 func (w sseWriter) write(b []byte) error {
-	if err := w.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return err
-	}
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
@@ -378,7 +377,7 @@ func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error 
 		cancel()
 		time.AfterFunc(lastWrite, func() { _ = conn.CloseNow() })
 	})()
-	err = f.run(ctx, webSocketWriter{conn}, heartbeat)
+	err = f.run(ctx, &webSocketWriter{conn: conn, transfer: httpguard.TransferOf(ctx)}, heartbeat)
 	if r.Context().Err() != nil {
 		_ = conn.Close(websocket.StatusGoingAway, "the node is stopping or has too many event streams, or the token is revoked; connect again")
 	} else if errors.Is(err, errPositionUnknown) {
@@ -387,11 +386,15 @@ func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error 
 	return err
 }
 
-type webSocketWriter struct{ conn *websocket.Conn }
+type webSocketWriter struct {
+	conn        *websocket.Conn
+	transfer    *httpguard.Transfer
+	unconfirmed int // bytes that were sent since the last pong
+}
 
 // send does not use ctx: the library cuts a connection whose write is canceled.
-func (w webSocketWriter) send(ctx context.Context, e client.Message) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+func (w *webSocketWriter) send(ctx context.Context, e client.Message) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	b := fmt.Appendf(make([]byte, 0, len(e.ID)+len(e.Data)+64), `{"event":%q`, e.Event)
 	if e.ID != "" {
@@ -401,23 +404,27 @@ func (w webSocketWriter) send(ctx context.Context, e client.Message) error {
 		b = fmt.Appendf(b, `,"data":%s`, e.Data)
 	}
 	b = append(b, '}')
+	w.unconfirmed = min(w.unconfirmed+len(b), maxBodyBytes)
 	memory := memoryOf(ctx).work
 	if len(b) <= transferBytes {
 		memory.transferring(cancel)
-		return w.conn.Write(ctx, websocket.MessageText, b)
+		return w.transfer.Send(len(b), func() error { return w.conn.Write(ctx, websocket.MessageText, b) })
 	}
 	message, err := w.conn.Writer(ctx, websocket.MessageText)
 	if err != nil {
 		return err
 	}
-	if _, err := writeInPieces(message, b, memory, cancel); err != nil {
+	if _, err := writeInPieces(w.transfer.Writer(message), b, memory, cancel); err != nil {
 		return err
 	}
-	return message.Close()
+	return w.transfer.Send(0, message.Close)
 }
 
-func (w webSocketWriter) ping(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pongTimeout)
+// ping allows for the earlier messages, behind which it may queue in the kernel and in proxies.
+func (w *webSocketWriter) ping(ctx context.Context) error {
+	queueing := time.Duration(w.unconfirmed) * (time.Second / transfer.LinkFloor)
+	w.unconfirmed = 0
+	ctx, cancel := context.WithTimeout(ctx, pongTimeout+queueing)
 	defer cancel()
 	return w.conn.Ping(ctx)
 }

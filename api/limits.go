@@ -92,10 +92,12 @@ func queueing(r *http.Request) (wait time.Duration, status int) {
 }
 
 // memoryFor returns the empty reservations of a request, which waits for memory for a time.
-func (l *limits) memoryFor(from netip.Addr, wait time.Duration) requestMemory {
+func (l *limits) memoryFor(r *http.Request, wait time.Duration) requestMemory {
+	from := remoteAddr(r)
+	transfer := httpguard.TransferOf(r.Context())
 	return requestMemory{
-		body: &reservation{limiter: l.bodies, from: from, wait: wait},
-		work: &reservation{limiter: l.work, from: from, wait: wait},
+		body: &reservation{limiter: l.bodies, from: from, wait: wait, transfer: transfer},
+		work: &reservation{limiter: l.work, from: from, wait: wait, transfer: transfer},
 	}
 }
 
@@ -110,8 +112,9 @@ func (l *limits) drain() {
 
 // limiter bounds the requests that are answered at a time, in all and for each address.
 type limiter struct {
-	slots chan struct{}
-	addrs *lru.Cache[netip.Addr, chan struct{}] // slots of the latest addresses
+	slots   chan struct{}
+	addrs   *lru.Cache[netip.Addr, chan struct{}] // slots of the latest addresses
+	holders httpguard.Holders                     // of both kinds of slots
 	// endsOldest frees a slot for a request by ending the oldest one of the address that has
 	// the most. So no address can shut out others from a stream that clients can resume.
 	endsOldest bool
@@ -135,48 +138,35 @@ func newLimiter(slots int) *limiter {
 func (l *limiter) acquire(ctx context.Context, from netip.Addr, wait time.Duration) (_ context.Context, release func(), ok bool) {
 	deadline := time.Now().Add(wait)
 	share := l.share(from)
-	if !take(ctx, deadline, share) {
+	if !l.holders.Take(ctx, deadline, share) {
 		return nil, nil, false
 	}
 	if l.endsOldest && len(l.slots) == cap(l.slots) {
 		l.endOldest()
 	}
-	if !take(ctx, deadline, l.slots) {
-		<-share
+	if !l.holders.Take(ctx, deadline, l.slots) {
+		l.holders.Release(ctx, share)
 		return nil, nil, false
 	}
-	if !l.endsOldest {
-		return ctx, func() { <-l.slots; <-share }, true
+	releaseSlots := func() {
+		l.holders.Release(ctx, l.slots)
+		l.holders.Release(ctx, share)
 	}
-	ctx, end := context.WithCancel(ctx)
+	if !l.endsOldest {
+		return ctx, releaseSlots, true
+	}
+	stream, end := context.WithCancel(ctx)
 	request := &openRequest{from, end}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open = append(l.open, request)
-	return ctx, func() {
+	return stream, func() {
 		end()
 		l.mu.Lock()
 		l.open = slices.DeleteFunc(l.open, func(o *openRequest) bool { return o == request })
 		l.mu.Unlock()
-		<-l.slots
-		<-share
+		releaseSlots()
 	}, true
-}
-
-// take waits for a free slot until a deadline.
-func take(ctx context.Context, deadline time.Time, slots chan struct{}) bool {
-	select {
-	case slots <- struct{}{}: // the usual case needs no timer
-		return true
-	default:
-	}
-	select {
-	case slots <- struct{}{}:
-		return true
-	case <-time.After(time.Until(deadline)):
-	case <-ctx.Done():
-	}
-	return false
 }
 
 // share returns the slots of an address. The zero address has no limit of its own.

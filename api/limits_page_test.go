@@ -15,6 +15,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -72,7 +74,13 @@ func limitsTable(t *testing.T) string {
 	row("any other body", "413", "%d KiB", operation("POST /v1/any", "", "").MaxBodyBytes>>10)
 	row("the depth of a block's JSON", "rule `form`", "8 levels")
 	row("the transactions in a batch", "413", "%d", maxBatchLines)
-	row("the time to send the headers, and the body", "the connection is closed, or 408", "%.0f s and %.0f s", headerTimeout.Seconds(), readTimeout.Seconds())
+
+	heading("The time of a request to the node")
+	row("the time to send the headers", "the connection is closed", "%.0f s", headerTimeout.Seconds())
+	row("a pause in the body", "408", "%.0f s", transfer.Silence.Seconds())
+	row("a pause in which the client takes nothing of the response", "the connection is closed", "%.0f s", httpguard.WriteSilence.Seconds())
+	row("the time to send the body and take the response", "408, or the connection is closed",
+		"%.0f s more than their bytes need at %d bytes a second", transfer.Grace.Seconds(), transfer.Floor)
 
 	heading("The size of a response")
 	row("`limit` of a page", "422", "%d headers, %d pending transactions, %d writers, and %d of anything else",

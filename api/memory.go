@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -10,14 +11,15 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 const (
 	// uncountedBytes is what a request may use without a reservation. The slots bound the sum.
 	uncountedBytes = 16 << 10
 	// A client is stalled if it has not sent or received transferBytes within stalledAfter.
-	transferBytes = 64 << 10
-	stalledAfter  = 2 * time.Second
+	transferBytes = httpguard.SlowBytes
+	stalledAfter  = httpguard.SlowAfter
 )
 
 // heapLimit returns the heap size of the profile or of GOMEMLIMIT. In a program that sets no
@@ -46,9 +48,10 @@ func newMemoryLimiter(capacity int64) *memoryLimiter {
 // reservation is the part of a memoryLimiter that one request has. Its methods are for the
 // request's goroutine, and do nothing on a nil reservation.
 type reservation struct {
-	limiter *memoryLimiter
-	from    netip.Addr
-	wait    time.Duration // for memory, at most
+	limiter  *memoryLimiter
+	from     netip.Addr
+	wait     time.Duration       // for memory, at most
+	transfer *httpguard.Transfer // of the request, or nil
 
 	isLookup bool // it is for a single record, so its response is small; set before it grows
 
@@ -58,6 +61,7 @@ type reservation struct {
 	granted  chan struct{} // closed when it has the wanted bytes
 	progress time.Time     // of the transfer to or from the client; zero if there is none
 	abort    func()        // makes that transfer fail
+	isEnding bool          // abort was called, so the bytes are about to be free
 }
 
 // grow makes sure that the request has so many bytes, or returns a problem with status 429. It
@@ -77,7 +81,7 @@ func (r *reservation) grow(ctx context.Context, bytes int64) error {
 		case <-granted:
 			return nil
 		case <-tick:
-			l.abortStalled()
+			l.abortSlowest(r)
 			continue
 		case <-timeout:
 		case <-ctx.Done():
@@ -113,7 +117,7 @@ func (r *reservation) shrink(bytes int64) {
 }
 
 // transferring notes that the request now waits for its client, for transferBytes at most. If that
-// stalls while other requests wait for memory, the limiter calls abort, which must not block.
+// stalls while other requests wait for memory, the limiter may call abort, which must not block.
 func (r *reservation) transferring(abort func()) {
 	if r == nil {
 		return
@@ -122,6 +126,7 @@ func (r *reservation) transferring(abort func()) {
 	defer r.limiter.mu.Unlock()
 	r.progress = time.Now()
 	r.abort = abort
+	r.isEnding = false
 }
 
 // transferred notes that the request no longer waits for its client.
@@ -217,16 +222,57 @@ func (l *memoryLimiter) set(r *reservation, bytes int64) {
 	}
 }
 
-// abortStalled ends the requests that keep memory for a client that has stalled.
-func (l *memoryLimiter) abortStalled() {
+// abortSlowest ends as many stalled transfers as a waiting request needs, the slowest first.
+func (l *memoryLimiter) abortSlowest(waiter *reservation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for r := range l.holders {
-		if r.abort != nil && time.Since(r.progress) >= stalledAfter {
-			r.abort()
+	l.grant() // a transfer may have begun since
+	if waiter.wanted == 0 {
+		return
+	}
+	stalled := l.stalled()
+	if waiter.from.IsValid() {
+		own := slices.DeleteFunc(slices.Clone(stalled), func(r *reservation) bool { return r.from != waiter.from })
+		if !abortFor(l.usedBy[waiter.from]+waiter.wanted-l.share, own) {
+			return // the memory of other addresses would not help
 		}
 	}
-	l.grant() // a transfer may have begun since
+	abortFor(l.used+waiter.wanted-l.capacity, stalled)
+}
+
+// abortFor ends the first transfers of a list until so many bytes are about to be free, and reports
+// whether they have that many. The caller holds the limiter's mu.
+func abortFor(lacking int64, stalled []*reservation) bool {
+	for _, r := range stalled {
+		if r.isEnding {
+			lacking -= r.bytes
+		}
+	}
+	for _, r := range stalled {
+		if lacking > 0 && !r.isEnding {
+			r.abort()
+			r.isEnding = true
+			lacking -= r.bytes
+		}
+	}
+	return lacking <= 0
+}
+
+// stalled returns the requests that keep memory for a client that has stalled, the slowest first.
+// The caller holds mu.
+func (l *memoryLimiter) stalled() (stalled []*reservation) {
+	speed := map[*reservation]int64{}
+	for r := range l.holders {
+		if r.abort == nil || time.Since(r.progress) < stalledAfter {
+			continue
+		}
+		stalled = append(stalled, r)
+		speed[r], _ = r.transfer.RecentBytes()
+	}
+	slices.SortFunc(stalled, func(a, b *reservation) int {
+		return cmp.Or(cmp.Compare(speed[a], speed[b]), a.progress.Compare(b.progress))
+	})
+	return stalled
 }
 
 // requestMemory has the reservations of one request. They are separate so that a body, which may

@@ -240,7 +240,8 @@ func operation(route, id, summary string, properties ...property) huma.Operation
 	if isOperatorRoute(method, path) {
 		o.Security = []map[string][]string{{tokenScheme: {}}, {tokenHeaderScheme: {}}}
 	}
-	o.MaxBodyBytes, o.BodyReadTimeout = 16<<10, readTimeout
+	o.MaxBodyBytes = 16 << 10
+	o.BodyReadTimeout = -1 // httpguard limits the transfer
 	return o
 }
 
@@ -271,8 +272,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
 		o.Middlewares = append(o.Middlewares, r.requireJSON, r.receiveBody(o.MaxBodyBytes))
-		o.MaxBodyBytes = -1    // so huma sets no limit of its own
-		o.BodyReadTimeout = -1 // the body has arrived, so a deadline could only cancel the handler
+		o.MaxBodyBytes = -1 // so huma sets no limit of its own
 	}
 	if readsChain(&o) {
 		o.Middlewares = append(o.Middlewares, r.markCutOff, r.markKnownBehind, r.withLookupState)

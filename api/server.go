@@ -43,17 +43,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// Limits of one connection. Event streams and long tasks remove the read and write limits.
+// Limits of one connection.
 const (
 	headerTimeout  = httpguard.HeaderTimeout
-	readTimeout    = httpguard.ReadTimeout
-	writeTimeout   = httpguard.WriteTimeout
 	maxHeaderBytes = httpguard.MaxHeaderBytes
 	maxBodyBytes   = httpguard.MaxBodyBytes
 )
@@ -138,6 +137,10 @@ func newServer(cfg Config, handler http.Handler) *Server {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if httpguard.TransferOf(r.Context()) == nil { // a program has mounted the API in a server of its own
+		httpguard.LimitTransfers(s, transfer.Silence).ServeHTTP(w, r)
+		return
+	}
 	out := &responseWriter{ResponseWriter: w, prefix: prefixOf(r)}
 	// A request to an open node may have the password of a proxy, which a cache in front of it has to respect.
 	out.isPrivate = s.access.private || r.Header.Get("Authorization") != ""
@@ -190,7 +193,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	out.memory = s.limits.memoryFor(remoteAddr(r), wait)
+	out.memory = s.limits.memoryFor(r, wait)
 	defer out.memory.release()
 	defer out.freeCompressor()
 	ctx = context.WithValue(ctx, memoryKey{}, out.memory)

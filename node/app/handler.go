@@ -55,8 +55,9 @@ func (a *App) Handler(cfg HandlerConfig) http.Handler { return a.handler(cfg, ni
 func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}, probes http.HandlerFunc) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/outcomes/{id}", a.route(a.getOutcome, "wait"))
-	mux.Handle("GET /v1/state/value", inTurn(stateReads, a.route(a.getValue, "key")))
-	mux.Handle("GET /v1/state/range", inTurn(stateReads, a.route(a.getRange, "prefix", "limit", "after")))
+	var readers httpguard.Holders
+	mux.Handle("GET /v1/state/value", inTurn(stateReads, &readers, a.route(a.getValue, "key")))
+	mux.Handle("GET /v1/state/range", inTurn(stateReads, &readers, a.route(a.getRange, "prefix", "limit", "after")))
 	if cfg.Extend != nil {
 		cfg.Extend(mux)
 	}

@@ -23,8 +23,9 @@ const (
 // paths. If no call of [App.Sync] has succeeded yet, Serve makes one, and all other requests wait for it.
 //
 // Unlike a server with Go's defaults, it has the limits of a node, which also hold for your own routes.
-// The URL and the headers have at most 16 KiB and 5 seconds to arrive, and a body has 9 MiB and 15 seconds.
-// A response has to be complete after two minutes. Connections take at most three eighths of the files that
+// The URL and the headers have at most 16 KiB and 5 seconds to arrive, and a body has 9 MiB. A request ends if its body
+// is silent for 10 seconds, if the client takes nothing of the response for a minute, or if the two take two minutes
+// longer than they need at 500 bytes a second. Connections take at most three eighths of the files that
 // the process may open, and 64 requests read the state at a time.
 func (a *App) Serve(ctx context.Context, l net.Listener, cfg HandlerConfig) error {
 	handler := http.MaxBytesHandler(a.handler(cfg, make(chan struct{}, maxStateReads), a.answerProbe), httpguard.MaxBodyBytes)
@@ -43,7 +44,6 @@ func (a *App) Serve(ctx context.Context, l net.Listener, cfg HandlerConfig) erro
 		l = startup.HandOver(ctx, handler)
 	}
 	server := httpguard.NewServer(ctx, handler, a.cfg.Logger)
-	server.WriteTimeout += maxWaitSeconds * time.Second
 	if err := httpguard.Serve(ctx, server, httpguard.LimitConnections(server, l, a.cfg.Logger)); err != nil {
 		return fmt.Errorf("serve the application on %s: %w", l.Addr(), err)
 	}
@@ -69,21 +69,18 @@ func (a *App) answerProbe(w http.ResponseWriter, r *http.Request) {
 }
 
 // inTurn lets each request to a handler hold one of the slots. Without slots, there is no limit.
-func inTurn(slots chan struct{}, handler http.Handler) http.Handler {
+func inTurn(slots chan struct{}, holders *httpguard.Holders, handler http.Handler) http.Handler {
 	if slots == nil {
 		return handler
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), maxQueueing)
-		defer cancel()
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-			handler.ServeHTTP(w, r)
-		case <-ctx.Done():
+		if !holders.Take(r.Context(), time.Now().Add(maxQueueing), slots) {
 			p := newProblem(http.StatusServiceUnavailable, "busy", "too many requests: the application answers %d of this kind at a time; try again", cap(slots))
 			p.RetryAfter = 1
 			writeProblem(w, p)
+			return
 		}
+		defer holders.Release(r.Context(), slots)
+		handler.ServeHTTP(w, r)
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 // net/http sends an answer of more than 4 KiB in two writes, and the proofs of most ledgers are just
@@ -58,7 +60,7 @@ func writeAtOnce(w http.ResponseWriter, r *http.Request, body []byte) {
 	_, _ = w.Write(body)
 	_ = http.NewResponseController(w).Flush()
 	conn.collected = nil
-	if _, err := conn.Write(*answer); err != nil {
+	if _, err := httpguard.TransferOf(r.Context()).Writer(conn).Write(*answer); err != nil {
 		_ = conn.Close() // net/http has seen no error, and would take another request
 	}
 }

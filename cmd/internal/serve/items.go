@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"io"
 	"net/http"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -20,8 +19,8 @@ func (s *Server) postItem(w http.ResponseWriter, r *http.Request) {
 }
 
 // itemRequest is the prover of items.
-func (s *Server) itemRequest(r *http.Request, body io.Reader) (proof, error) {
-	wanted, _, err := s.readRequest(r, body)
+func (s *Server) itemRequest(r *http.Request) (proof, error) {
+	wanted, _, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"sync"
@@ -25,10 +24,7 @@ func (s *Server) postRecord(w http.ResponseWriter, r *http.Request) {
 // respond answers a request with its proof. notFinal words an error that is no *problem.
 func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, notFinal string) {
 	began := time.Now()
-	control := http.NewResponseController(w)
-	_ = control.SetWriteDeadline(time.Time{}) // an upload may take longer; only a closed connection fails
-	proof, err := prove(r, patientReader{r.Body, control})
-	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	proof, err := prove(r)
 	if err != nil {
 		p, ok := errors.AsType[*problem](err)
 		if !ok {
@@ -55,7 +51,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, n
 }
 
 // prover waits for the proof of a request. An error that is no *problem may pass.
-type prover func(r *http.Request, body io.Reader) (proof, error)
+type prover func(r *http.Request) (proof, error)
 
 // proof is a receipt, or the proof of an item.
 type proof interface {
@@ -67,9 +63,9 @@ type proof interface {
 var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // readRequest returns the record that a request asks for, and its data.
-func (s *Server) readRequest(r *http.Request, body io.Reader) (wanted record.Record, data string, err error) {
+func (s *Server) readRequest(r *http.Request) (wanted record.Record, data string, err error) {
 	maxData := int64(s.rules.Params.MaxDataBytes)
-	if wanted, err = readRecord(r, body, maxData, s.cfg.MaxFileBytes); err != nil {
+	if wanted, err = readRecord(r, r.Body, maxData, s.cfg.MaxFileBytes); err != nil {
 		return wanted, "", err
 	}
 	if data, err = encode(wanted, maxData); err != nil {
@@ -84,12 +80,12 @@ func (s *Server) readRequest(r *http.Request, body io.Reader) (wanted record.Rec
 }
 
 // recordRequest is the prover of records.
-func (s *Server) recordRequest(r *http.Request, body io.Reader) (proof, error) {
+func (s *Server) recordRequest(r *http.Request) (proof, error) {
 	key, err := requestKey(r.Header)
 	if err != nil {
 		return nil, err
 	}
-	wanted, data, err := s.readRequest(r, body)
+	wanted, data, err := s.readRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -108,18 +104,3 @@ func (s *Server) recordRequest(r *http.Request, body io.Reader) (proof, error) {
 }
 
 var errTimeout = errors.New("the chain has not made the record final in time")
-
-// patientReader gives each piece of a body readTimeout, so that a large file may take any time.
-type patientReader struct {
-	body    io.Reader
-	control *http.ResponseController
-}
-
-func (p patientReader) Read(b []byte) (int, error) {
-	_ = p.control.SetReadDeadline(time.Now().Add(readTimeout)) // only a closed connection fails
-	n, err := p.body.Read(b)
-	if errors.Is(err, io.EOF) { // or the deadline would end the wait for the receipt
-		_ = p.control.SetReadDeadline(time.Time{})
-	}
-	return n, err
-}

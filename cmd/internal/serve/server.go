@@ -30,14 +30,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
-// Limits of one connection. An upload has readTimeout for each of its pieces.
 const (
-	headerTimeout  = 5 * time.Second
-	readTimeout    = 30 * time.Second
-	writeTimeout   = time.Minute
-	idleTimeout    = 2 * time.Minute
-	closeTimeout   = 2 * time.Second
-	maxHeaderBytes = 16 << 10
+	// readSilence is how long a body may pause. A client may send a file while another program still writes it.
+	readSilence  = 30 * time.Second
+	closeTimeout = 2 * time.Second
 )
 
 // Config configures a Server.
@@ -156,16 +152,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	for kind := range itemKinds {
 		background.Go(func() { s.aggregator.run(ctx, kind) })
 	}
-	server := &http.Server{
-		Handler:           s,
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       readTimeout,
-		WriteTimeout:      writeTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ErrorLog:          slog.NewLogLogger(s.Log().Handler(), slog.LevelWarn),
-	}
+	server := httpguard.NewPatientServer(ctx, s, readSilence, s.Log())
+	server.ErrorLog = slog.NewLogLogger(s.Log().Handler(), slog.LevelWarn)
 	failed := make(chan error, 1)
 	limited := httpguard.LimitConnections(server, coalescingListener{l}, s.Log())
 	shareConnections(server)

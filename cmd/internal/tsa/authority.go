@@ -26,7 +26,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
-// patience is how long a request may wait, so that it has its answer within 4 s. Some clients give up after 5 s.
+// patience is how long a request may wait after it has arrived, so that it has its answer within 4 s. Some clients give up after 5 s.
 const patience = 3500 * time.Millisecond
 
 const (
@@ -86,16 +86,13 @@ func (a *authority) routes(token string) []serve.Route {
 
 // answer has status 200 also for a refusal, because clients read no other reply.
 func (a *authority) answer(w http.ResponseWriter, r *http.Request, embed bool) {
-	deadline := time.Now().Add(patience)
-	ctx, cancel := context.WithDeadline(r.Context(), deadline)
-	defer cancel()
-	connection := http.NewResponseController(w)
-	_ = connection.SetReadDeadline(deadline) // without it, the server's own limit holds
 	der, err := io.ReadAll(io.LimitReader(r.Body, timestamp.MaxRequestBytes+1))
 	if err != nil {
 		a.refuse(w, a.reject(refusal(timestamp.BadDataFormat, "the request did not arrive whole: send it again")))
 		return
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	defer cancel()
 	if reply, why := a.stamp(ctx, der, embed); why != nil {
 		a.refuse(w, why)
 	} else {
