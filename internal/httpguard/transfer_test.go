@@ -206,3 +206,24 @@ func TestHijackedConnectionHasNoLimits(t *testing.T) {
 		}
 	})
 }
+
+func TestPatientServerWaitsLongerForABody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const silence = 3 * transfer.Silence
+		link := slowlink.New(slowlink.Config{Rate: 1 << 30})
+		ended := make(chan struct{})
+		server := NewPatientServer(t.Context(), http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			close(ended)
+		}), silence, slog.New(slog.DiscardHandler))
+		go func() { _ = server.Serve(link) }()
+		defer server.Close()
+		began := time.Now()
+		request(t, link, "/", 1)
+		<-ended
+		if took := time.Since(began); took < silence || took > silence+time.Second {
+			t.Errorf("the body has ended after %s", took)
+		}
+		time.Sleep(time.Second) // virtual; net/http lingers before it closes a connection
+	})
+}

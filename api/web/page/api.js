@@ -200,7 +200,7 @@ async function request(path, read, options = {}) {
   let timer = 0;
   const allow = (/** @type {number} */ ms) => {
     clearTimeout(timer);
-    timer = window.setTimeout(abort, ms);
+    timer = setTimeout(abort, ms);
   };
   // A page cannot see an upload advance, so that gets its time at the floor. An action of the lab takes a minute.
   allow(options.method ? GRACE_MS + MS_PER_BYTE * new Blob([/** @type {BlobPart} */ (options.body ?? "")]).size : 30_000);
