@@ -2,6 +2,7 @@ package apitransport
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 )
@@ -30,10 +31,9 @@ func (a *Activity) leftOf(d time.Duration) time.Duration {
 	return 0
 }
 
-// WithTimeout returns a context that ends after a time, which begins again whenever bytes move. Its cause
-// is then context.DeadlineExceeded, which is also what Do returns.
-func (a *Activity) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
+// WithTimeout is context.WithTimeout with a time that begins again whenever bytes move.
+func (a *Activity) WithTimeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
 	var timer atomic.Pointer[time.Timer]
 	var check func()
 	check = func() {
@@ -41,14 +41,34 @@ func (a *Activity) WithTimeout(ctx context.Context, d time.Duration) (context.Co
 			timer.Store(time.AfterFunc(left, check))
 			return
 		}
-		cancel(context.DeadlineExceeded)
+		cancel(errSilent)
 	}
 	timer.Store(time.AfterFunc(d, check))
-	return ctx, func() {
+	return timeoutContext{parent, ctx}, func() {
 		cancel(nil)
 		timer.Load().Stop()
 	}
 }
+
+// timeoutContext reports a timeout as context.DeadlineExceeded, which callers retry, and not as context.Canceled.
+// It takes its values from the parent, or derived contexts would bypass its Err.
+type timeoutContext struct {
+	context.Context
+	ending context.Context
+}
+
+func (c timeoutContext) Done() <-chan struct{} { return c.ending.Done() }
+
+func (c timeoutContext) Err() error {
+	err := c.ending.Err()
+	if err != nil && errors.Is(context.Cause(c.ending), errSilent) {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
+// AfterFunc saves each derived context a goroutine.
+func (c timeoutContext) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.ending, f) }
 
 type activityKey struct{}
 

@@ -223,6 +223,21 @@ func TestTimeoutOfAJobWaitsOnlyForSlowTransfers(t *testing.T) {
 	})
 }
 
+func TestTimeoutOfAJobIsADeadlineAlsoForDerivedContexts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		job, cancel := WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		derived, cancelDerived := context.WithCancel(job)
+		defer cancelDerived()
+		<-derived.Done()
+		for _, err := range []error{job.Err(), context.Cause(job), derived.Err(), context.Cause(derived)} {
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
+}
+
 func TestPingMayQueueBehindAnUploadThatNobodyCanSee(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tunnel := slowlink.Config{Rate: 3000, Buffer: 1 << 20}
