@@ -178,10 +178,10 @@ func (w *watch) hasAdvanced(counts tcpstat.Counts) bool {
 		return true
 	case !w.isAnswered:
 		return counts.HasSentSince(w.counts)
-	case w.isShared:
-		return counts.Received-w.counts.Received > tcpstat.SmallBytes
 	}
-	return counts.HasReceivedSince(w.counts)
+	received := counts.Received - w.counts.Received // zero while packets arrive behind a lost one
+	mayBePing := w.isShared && received > 0 && received <= tcpstat.SmallBytes
+	return counts.HasReceivedSince(w.counts) && !mayBePing
 }
 
 // allowedSilence needs mu.

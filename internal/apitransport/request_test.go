@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/slowlink"
+	"github.com/lp2pnode/lp2pnode/internal/tcpstat"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
@@ -236,6 +237,15 @@ func TestTimeoutOfAJobIsADeadlineAlsoForDerivedContexts(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPacketsBehindALostOneAreNoSilence(t *testing.T) {
+	for _, isShared := range []bool{false, true} {
+		w := &watch{isAnswered: true, isShared: isShared}
+		if !w.hasAdvanced(tcpstat.Counts{PacketsReceived: 1}) {
+			t.Errorf("they do not count, with isShared=%t", isShared)
+		}
+	}
 }
 
 func TestPingMayQueueBehindAnUploadThatNobodyCanSee(t *testing.T) {
