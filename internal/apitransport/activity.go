@@ -13,10 +13,12 @@ type Activity struct {
 	parent *Activity // of an enclosing WithTimeout, or nil
 }
 
-// note does nothing on a nil Activity.
-func (a *Activity) note() {
+// note says that bytes have moved, and that they count as moving for a further time. It does nothing on nil.
+func (a *Activity) note(further time.Duration) {
 	for ; a != nil; a = a.parent {
-		a.moved.Store(new(time.Now()))
+		if a.leftOf(0) <= further {
+			a.moved.Store(new(time.Now().Add(further)))
+		}
 	}
 }
 

@@ -21,6 +21,9 @@ const (
 	checkInterval = 500 * time.Millisecond
 	// uploadBytes is the most that a transport gets of a body at a time, so that its reads follow the upload.
 	uploadBytes = 32 << 10
+	// A transfer that loses packets stands still for some round trips, which take seconds on a full link.
+	repairTrips = 3
+	maxRepair   = 7 * time.Second
 )
 
 // timeoutError matches context.DeadlineExceeded, so that callers treat it like their own deadlines.
@@ -144,8 +147,9 @@ func (w *watch) check() {
 	switch {
 	case w.isComparable && w.hasAdvanced(counts):
 		w.moved = now
-		w.limits.Activity.note()
-		w.job.note()
+		repair := min(repairTrips*counts.RoundTrip, maxRepair)
+		w.limits.Activity.note(repair)
+		w.job.note(repair)
 	case isCallersTurn:
 		w.moved = now
 	}
@@ -247,7 +251,7 @@ func (w *watch) beginRead() {
 
 func (w *watch) endRead(n int) {
 	if n > 0 {
-		w.limits.Activity.note()
+		w.limits.Activity.note(0)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -248,6 +248,24 @@ func TestPacketsBehindALostOneAreNoSilence(t *testing.T) {
 	}
 }
 
+func TestActivityOutlastsTheRepairOfALossOnlyOnALinkWithLongRoundTrips(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{0: 3 * time.Second, time.Second: 6 * time.Second, time.Minute: 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			link := slowest
+			link.RoundTrip = roundTrip
+			const sending = 2 * time.Second
+			p := newPath(t, 1, link, trickle(2*transfer.LinkFloor, time.Hour))
+			var activity Activity
+			go func() { _, _ = p.call(t.Context(), 0, Limits{Answer: answerTime, Activity: &activity}) }()
+			began := time.Now()
+			probe, cancel := activity.WithTimeout(t.Context(), 3*time.Second)
+			defer cancel()
+			<-probe.Done()
+			wantTimeout(t, time.Since(began), probe.Err(), sending+want)
+		})
+	}
+}
+
 func TestPingMayQueueBehindAnUploadThatNobodyCanSee(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tunnel := slowlink.Config{Rate: 3000, Buffer: 1 << 20}

@@ -15,9 +15,10 @@ const packetBytes = 500
 
 // Config describes a link.
 type Config struct {
-	Rate      int  // bytes a second in each direction, for all connections together
-	Buffer    int  // bytes that each sender may write ahead; they all wait in one queue
-	HasCounts bool // the connections tell their counts, as those of Linux do
+	Rate      int           // bytes a second in each direction, for all connections together
+	Buffer    int           // bytes that each sender may write ahead; they all wait in one queue
+	RoundTrip time.Duration // that the counts report
+	HasCounts bool          // the connections tell their counts, as those of Linux do
 }
 
 // Link is a net.Listener at the far end of a link.
@@ -48,7 +49,10 @@ type end struct {
 	isForgotten                     atomic.Bool
 }
 
-type countedEnd struct{ *end }
+type countedEnd struct {
+	*end
+	roundTrip time.Duration
+}
 
 var _ tcpstat.Simulated = countedEnd{}
 
@@ -56,7 +60,8 @@ func (e countedEnd) Counts() tcpstat.Counts {
 	acknowledged := e.acknowledged.Load()
 	queued := e.written.Load() - acknowledged
 	return tcpstat.Counts{
-		Received: e.received.Load(), Acknowledged: acknowledged, Queued: queued, IsRetransmitting: queued > 0 && e.isForgotten.Load(),
+		Received: e.received.Load(), Acknowledged: acknowledged, Queued: queued,
+		RoundTrip: e.roundTrip, IsRetransmitting: queued > 0 && e.isForgotten.Load(),
 	}
 }
 
@@ -87,7 +92,7 @@ func (l *Link) newEnd() *end {
 
 func (l *Link) connOf(e *end) net.Conn {
 	if l.cfg.HasCounts {
-		return countedEnd{e}
+		return countedEnd{e, l.cfg.RoundTrip}
 	}
 	return e
 }

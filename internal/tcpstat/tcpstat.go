@@ -7,6 +7,7 @@ package tcpstat
 import (
 	"net"
 	"syscall"
+	"time"
 )
 
 // SmallBytes is more than the pings and other control frames that a quiet HTTP/2 connection carries in a second.
@@ -22,7 +23,8 @@ type Counts struct {
 	PacketsReceived     uint32
 	PacketsAcknowledged uint32
 
-	IsRetransmitting bool // the other side has not confirmed a packet in time
+	RoundTrip        time.Duration // smoothed, with the queues of the link
+	IsRetransmitting bool          // the other side has not confirmed a packet in time
 }
 
 // HasReceivedSince reports whether any data has arrived.

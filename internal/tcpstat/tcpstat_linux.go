@@ -1,6 +1,10 @@
 package tcpstat
 
-import "golang.org/x/sys/unix"
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
 
 const isSupported = true
 
@@ -15,6 +19,7 @@ func ask(fd uintptr) (Counts, error) {
 	}
 	return Counts{
 		Received: int64(info.Bytes_received), Acknowledged: int64(info.Bytes_acked), Queued: int64(queued),
-		PacketsReceived: info.Data_segs_in, PacketsAcknowledged: info.Delivered, IsRetransmitting: info.Retransmits > 0,
+		PacketsReceived: info.Data_segs_in, PacketsAcknowledged: info.Delivered,
+		RoundTrip: time.Duration(info.Rtt) * time.Microsecond, IsRetransmitting: info.Retransmits > 0,
 	}, nil
 }
