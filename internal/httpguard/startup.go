@@ -64,8 +64,6 @@ func ServeStartup(ctx context.Context, l net.Listener, cfg StartupConfig) *Start
 	ctx, cancel := context.WithCancel(ctx)
 	s.cancel = cancel
 	server := NewServer(ctx, http.HandlerFunc(s.serveHTTP), cfg.Logger)
-	server.ReadTimeout = 0 // serveHTTP sets both when a request has stopped waiting
-	server.WriteTimeout = 0
 	limited := LimitConnections(server, &earlyListener{Startup: s, stopped: make(chan struct{})}, cfg.Logger)
 	var running sync.WaitGroup
 	running.Go(s.accept)
@@ -150,11 +148,6 @@ func (s *Startup) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	mayBeEarly := IsProbe(probe) && (s.cfg.MustWait == nil || !s.cfg.MustWait(r))
 	if !s.await(r.Context(), mayBeEarly) {
 		panic(http.ErrAbortHandler) // or net/http would answer with status 200
-	}
-	limits := http.NewResponseController(w)
-	_ = limits.SetWriteDeadline(time.Now().Add(WriteTimeout)) // These fail only if the client has left.
-	if r.Body != http.NoBody {                                // Otherwise net/http is already watching the connection, and a deadline would end the request.
-		_ = limits.SetReadDeadline(time.Now().Add(ReadTimeout))
 	}
 	if r.Header.Get("Upgrade") == "" { // so that the client's next request reaches the service's server, and its limits
 		w.Header().Set("Connection", "close")
