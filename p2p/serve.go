@@ -234,9 +234,10 @@ func writeRefusal(out io.Writer, text string) error {
 // syncStream is an inbound sync stream.
 type syncStream struct {
 	lineStream
-	peer    peer.ID
-	inbound bool      // the peer dialled this node
-	since   time.Time // of its slot; guarded by the slots' mu
+	peer      peer.ID
+	inbound   bool      // the peer dialled this node
+	since     time.Time // of its slot; guarded by the slots' mu
+	followers sync.Map  // the peers that wait until this stream has ended
 }
 
 // isSlow reports whether the peer had its slot for slowAfter and has read less than

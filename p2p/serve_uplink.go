@@ -28,13 +28,18 @@ func mayBeLarge(request any) bool {
 }
 
 // isUplinkTaken reports whether a stream has to leave the node's uplink to another one. A peer with a quick round trip
-// never has to, so slow readers cannot keep it out.
+// never has to, so slow readers cannot keep it out. A peer that had to wait does so until the other stream ends,
+// because its own request would fill the link again.
 func (s *server) isUplinkTaken(st *syncStream) bool {
 	first, rate := s.slots.furthest()
-	if first == nil || first == st || rate >= minUplinkRate {
+	if first == nil || first == st {
 		return false
 	}
-	return s.n.client.IsSlow(st.peer) && s.n.client.slowMajority() != nil
+	if rate < minUplinkRate && s.n.client.IsSlow(st.peer) && s.n.client.slowMajority() != nil {
+		first.followers.Store(st.peer, nil)
+	}
+	_, mustWait := first.followers.Load(st.peer)
+	return mustWait
 }
 
 // awaitUplink reports whether the uplink becomes free for a stream within uplinkWait. Refusing at once would fill the
