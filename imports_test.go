@@ -71,7 +71,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"p2p/internal/frames", "changes what GossipSub writes to a peer", ""},
 	{"p2p/internal/votefilter", "withholds the copies of votes that a validator does not need", "chain internal/wiring p2p/internal/bitmap p2p/internal/frames"},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
-	{"p2p/sync", "catching up with peers that have a better chain", "chain internal/sigbatch p2p/reputation internal/wiring"},
+	{"p2p/sync", "catching up with peers that have a better chain", "chain internal/sigbatch p2p/reputation internal/wiring p2p/internal/downloads"},
 	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync internal/netif internal/sigbatch internal/wsproxy internal/peerstream internal/wiring p2p/internal/bitmap p2p/internal/frames p2p/internal/votefilter p2p/internal/downloads internal/peerlink internal/transfer"},
 	{"internal/signer", "signs with a key that may be outside the program", "chain"},
 	{"bootstrap/internal/responder", "what an mDNS service sends and when, as a pure state machine", ""},

@@ -22,10 +22,7 @@ func (n *Node) whySlowLink() string {
 	if link.IsOwnLimit() {
 		why = fmt.Sprintf("this node's own link is the limit, since %d peers together are no faster", len(link.Senders))
 	}
-	if link.BytesPerSecond > 0 {
-		why += fmt.Sprintf(": blocks arrive at about %.0f kbit/s", link.BytesPerSecond*8/1000)
-	}
-	return why
+	return fmt.Sprintf("%s: blocks arrive at about %.0f kbit/s", why, link.BytesPerSecond*8/1000)
 }
 
 // catchingUpWith returns why a node is behind that lacks a block.

@@ -39,7 +39,7 @@ func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.
 			c.awaitBlock(ctx, hashes[0])
 		}
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return errors.Join(ctx.Err(), err)
 		}
 		if !wasStored && (c.n.has(hashes[0]) || c.n.gossip.recent.Contains(hashes[0])) {
 			return c.takeArrived(hashes, take)

@@ -246,6 +246,9 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		}
 		return
 	}
+	if len(rpc.GetControl().GetIhave()) > 0 && n.client.IsSlow(from) {
+		rpc.Control.Ihave = nil // GossipSub would lower the peer's score for each message that takes three seconds.
+	}
 	g.translator.restoreIDs(rpc.Control)
 	ignoreOfferedTransactions(rpc)
 	if len(rpc.Publish) == 0 {

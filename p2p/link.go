@@ -20,14 +20,11 @@ var _ wiring.MeasuringNetwork = client{}
 
 // BusyLink implements wiring.MeasuringNetwork.
 func (c client) BusyLink() *wiring.BusyLink {
-	link, slow := c.n.downloads.BusyLink(), c.slowMajority()
-	if slow == nil {
-		return link
-	}
+	link := c.n.downloads.BusyLink()
 	if link == nil {
-		link = &wiring.BusyLink{}
+		return nil
 	}
-	for _, id := range slow {
+	for _, id := range c.slowMajority() {
 		if !slices.Contains(link.Senders, id) {
 			link.Senders = append(link.Senders, id)
 		}

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/peerlink"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
@@ -156,4 +158,31 @@ func TestPaddedAnswerIsBad(t *testing.T) {
 	if reputation.ReasonOf(err) != reputation.ReasonBadAnswer {
 		t.Errorf("want a bad answer, got %v", err)
 	}
+}
+
+// TestTricklingMinerHoldsUpNobody has a peer that sends a real block just above the floor, on a fast link.
+func TestTricklingMinerHoldsUpNobody(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		rules.Params.MaxBlockBytes = megabyte
+		a, honest, liar := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, chainOf(t, rules, 1, "liar"), nil)
+		liar.host.RemoveStreamHandler(compressedProtocol)
+		liar.server.handle(t.Context(), syncProtocol, func(ctx context.Context, _ *remote, st lineStream) error {
+			if raw := must(io.ReadAll(st)); !bytes.Contains(raw, []byte(`"blocks"`)) {
+				return liar.server.respond(ctx, liar.remote(a.host.ID()), &syncStream{lineStream: st}, st, bytes.TrimSpace(raw))
+			}
+			for ; ; time.Sleep(time.Second) {
+				if _, err := st.Write(bytes.Repeat([]byte("x"), 3*transfer.Floor)); err != nil {
+					return err
+				}
+			}
+		})
+		a.dial(t, honest, liar)
+		await(t, "the wait for the block", func() bool { return a.Sync().Proven })
+		awaitWithin(t, 35*time.Second, "the end of that wait", func() bool { return !a.Sync().MustCatchUp() })
+		must(honest.AddBlocks(chain.Source{}, child(honest.memory.Tip(), "first")))
+		second := child(honest.memory.Tip(), "second")
+		must(honest.AddBlocks(chain.Source{}, second))
+		awaitWithin(t, 35*time.Second, "the honest chain", func() bool { return a.memory.Tip().Tip.Hash == second.Hash })
+	})
 }

@@ -237,6 +237,8 @@ type syncStream struct {
 	peer      peer.ID
 	inbound   bool      // the peer dialled this node
 	since     time.Time // of its slot; guarded by the slots' mu
+	moved     int64     // bytes, when furthest last looked; guarded by the slots' mu
+	movedAt   time.Time // when furthest found that they had grown; likewise
 	followers sync.Map  // the peers that wait until this stream has ended
 }
 

@@ -15,7 +15,9 @@ const (
 	minUplinkRate = transfer.LinkFloor / 2
 	// uplinkCheck is how often that is checked, and how long an answer runs before it counts.
 	uplinkCheck = 5 * time.Second
-	uplinkWait  = 30 * time.Second
+	// maxUplinkPause is how long an answer may stand still before its reader is taken to have stopped.
+	maxUplinkPause = time.Minute
+	uplinkWait     = 30 * time.Second
 )
 
 // mayBeLarge reports whether a request asks for blocks or transactions.
@@ -76,7 +78,12 @@ func (s *slots) furthest() (first *syncStream, rate float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, st := range s.served {
-		if first == nil || st.Moved() > first.Moved() {
+		if moved := st.Moved(); moved != st.moved || st.movedAt.IsZero() {
+			st.moved = moved
+			st.movedAt = time.Now()
+		}
+		hasStopped := time.Since(st.movedAt) > maxUplinkPause
+		if !hasStopped && (first == nil || st.moved > first.moved) {
 			first = st
 		}
 	}

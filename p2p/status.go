@@ -237,12 +237,15 @@ func (n *Network) AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error
 // serveStatus answers a status exchange that a peer has opened.
 func serveStatus(_ context.Context, r *remote, st lineStream) error {
 	n := r.n
-	defer time.AfterFunc(requestTimeout, func() { _ = st.Reset() }).Stop()
 	if !n.reputation.Limits(r.ID).Statuses.Allow() {
 		r.refuse("status exchanges")
 		return errors.New("too many status exchanges")
 	}
-	theirs, err := exchangeStatus(st, ownStatus(n))
+	if err := st.send(ownStatus(n)); err != nil {
+		return err
+	}
+	defer time.AfterFunc(requestTimeout, func() { _ = st.Reset() }).Stop()
+	theirs, err := readStatus(st)
 	if err != nil {
 		return err
 	}

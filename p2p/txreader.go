@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 )
 
@@ -65,6 +66,8 @@ func (r *txReader) Read(b []byte) (n int, err error) {
 func (r *txReader) awaitLine(b []byte) (int, error) {
 	if r.download != nil {
 		defer time.AfterFunc(r.backlog, r.download.End).Stop() // An idle stream must not have to give way.
+	} else if time.Since(r.closes) > transfer.Grace {
+		return 0, peerstream.ErrTooSlow // A rest that took so long would be a download.
 	}
 	idle := r.stream.Stream
 	if err := idle.SetReadDeadline(time.Now().Add(max(time.Until(r.closes), retryDelay))); err != nil {

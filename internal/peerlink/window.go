@@ -19,6 +19,8 @@ const (
 	// A link is slow for slowFor after two round trips in a row have met a queue, with at most slowWindow on its way.
 	slowWindow = 64 << 10
 	slowFor    = 30 * time.Second
+	// pathMemory is how long the shortest round trip counts, since the path to a peer can change.
+	pathMemory = 30 * time.Minute
 	// maxPings bounds the pings whose answers are awaited.
 	maxPings = 64
 )
@@ -41,7 +43,7 @@ type window struct {
 	pings     []ping // that are not answered yet, oldest first
 	lastID    uint32
 	shortest  time.Duration // of all round trips
-	measured  bool          // shortest is known
+	measured  time.Time     // when that was measured, or zero
 	clearAt   time.Time     // when the last ping was sent that met no queue
 	lateAt    time.Time     // when the last one was answered that met one
 	lateSince time.Time     // when the first of an unbroken run of those was answered, or zero
@@ -112,9 +114,10 @@ func (w *window) answer(id uint32, now time.Time) {
 	p := w.pings[at]
 	w.pings = slices.Delete(w.pings, 0, at+1)
 	took := now.Sub(p.sent)
-	if !w.measured || took < w.shortest {
+	mayHaveMoved := now.Sub(w.measured) > pathMemory && p.ahead < minWindow
+	if w.measured.IsZero() || took <= w.shortest || mayHaveMoved {
 		w.shortest = took
-		w.measured = true
+		w.measured = now
 	}
 	w.noteDelay(p, now)
 	allowed := w.shortest + min(w.shortest, queueTime) + queueTime

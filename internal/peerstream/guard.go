@@ -116,7 +116,8 @@ func (w *wait) check() error {
 		w.heard = now
 	}
 	mayLive := func(l peerlink.Link) bool { return !l.IsDeadAfter(now.Sub(w.heard)) }
-	if now.Sub(w.heard) >= transfer.Silence && !slices.ContainsFunc(w.links, mayLive) {
+	// Over QUIC, a peer that prepares its answer sends nothing, so a longer patience also applies to silence.
+	if now.Sub(w.heard) >= max(transfer.Silence, w.patience) && !slices.ContainsFunc(w.links, mayLive) {
 		return ErrSilent
 	}
 	isQueued := func(l peerlink.Link) bool { return !l.IsClear(w.began) }

@@ -61,8 +61,7 @@ type ExternalKey interface {
 
 // MeasuringNetwork is a sync.Network that knows when the node waits for its link.
 type MeasuringNetwork interface {
-	// BusyLink returns nil unless the node has spent most of the last seconds receiving blocks or headers, or the
-	// round trips to most of its peers wait in a queue.
+	// BusyLink returns nil unless the node has spent most of the last seconds receiving blocks or headers.
 	BusyLink() *BusyLink
 	// IsSlow reports whether round trips to a peer wait in the queue of a slow link.
 	IsSlow(id peer.ID) bool
@@ -70,7 +69,7 @@ type MeasuringNetwork interface {
 
 // BusyLink describes a link over which blocks or headers keep arriving, but more slowly than the node could take them.
 type BusyLink struct {
-	BytesPerSecond float64   // of blocks and headers; 0 if they get hardly any of the link
+	BytesPerSecond float64
 	Senders        []peer.ID // the peers that have sent some of them, or were found to be no faster
 }
 

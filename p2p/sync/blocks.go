@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -41,6 +42,14 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 			}
 		})
 	}
+	var hasStalled bool
+	claimed := h.peer.Head
+	rotating.Go(func() {
+		hasStalled = s.awaitStall(ctx, claimed, q)
+		if hasStalled {
+			endSlice(errTimeSlice)
+		}
+	})
 	g.Go(func() error {
 		defer q.end()
 		err := s.queueHeaders(slice, h, q)
@@ -62,6 +71,12 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 	})
 	err := g.Wait()
 	rotating.Wait()
+	if hasStalled {
+		s.stalls++
+		s.cfg.Reputation.ReportFailure(id, reputation.ReasonStalled, errors.New("its blocks take too long, and another chain is waiting"))
+	} else if added > 0 {
+		s.stalls = 0
+	}
 	tip := s.ledger.Tip()
 	s.endFetch(h.ended && !h.state.Head().Better(tip.Head()))
 	log := s.log.Debug
@@ -214,7 +229,8 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 		case errors.Is(context.Cause(ctx), errTimeSlice):
 			return true
 		case isOvertaken:
-			hasStalled := len(blocks) == 0 && time.Since(asked) >= hedgeAfter && !s.sharesFullLink(p.ID)
+			isLinkFull := errors.Is(err, downloads.ErrGaveWay) || s.busyLink().IsOwnLimit()
+			hasStalled := len(blocks) == 0 && time.Since(asked) >= hedgeAfter && !isLinkFull
 			if hasStalled {
 				s.cfg.Reputation.ReportFailure(p.ID, reputation.ReasonStalled, errors.New("other peers sent its blocks before it sent one"))
 			}
@@ -233,12 +249,6 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 			return false // it is on another branch
 		}
 	}
-}
-
-// sharesFullLink reports whether a peer is late only because this node's link is the limit.
-func (s *Syncer) sharesFullLink(id peer.ID) bool {
-	link := s.busyLink()
-	return link.IsOwnLimit() && slices.Contains(link.Senders, id)
 }
 
 // blockGroup is some blocks of an answer that one goroutine checks.

@@ -206,7 +206,7 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		}
 		count, err := s.askHeaders(ctx, h, locator)
 		isLate := errors.Is(err, context.DeadlineExceeded) && errors.Is(context.Cause(ctx), errHeadersLate)
-		if isLate && s.waitsForLink(h.peer.ID) {
+		if isLate && total+count > 0 && s.waitsForLink(h.peer.ID) {
 			return errTimeSlice
 		}
 		if err != nil {

@@ -293,21 +293,35 @@ func (q *blockQueue) onArrival(b *batch, arrived func()) {
 	}
 }
 
-// noteFailed notes that a peer is of no more use.
+// noteFailed notes that a peer is of no more use, because it lacks the blocks or has not sent them.
 func (q *blockQueue) noteFailed(id peer.ID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.failed = append(q.failed, id)
 }
 
+// hasFailed reports whether one of some peers is of no more use.
+func (q *blockQueue) hasFailed(peers []Peer) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(peers, func(p Peer) bool { return slices.Contains(q.failed, p.ID) })
+}
+
+// arrived returns how many blocks have arrived.
+func (q *blockQueue) arrived() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.blocks
+}
+
 // beingAsked returns those of some peers that are being asked for blocks, or none if one of them has failed.
 func (q *blockQueue) beingAsked(peers []Peer) (ids []peer.ID) {
+	if q.hasFailed(peers) {
+		return nil
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range peers {
-		if slices.Contains(q.failed, p.ID) {
-			return nil
-		}
 		isAsked := func(b *batch) bool { return b.missing() && !b.asked[p.ID].IsZero() }
 		if slices.ContainsFunc(q.batches, isAsked) {
 			ids = append(ids, p.ID)

@@ -53,7 +53,7 @@ func (s *Syncer) nextInRotation(ready []Peer) []Peer {
 //
 // On a slow link, no block may arrive within a slice. An honest peer that lacks a block says so at once, so the fetch also
 // goes on while the other peers are being asked for its blocks, one after the other, and none of them has failed.
-// Neither does it end in favour of peers whose round trips all wait in a queue.
+// Neither does it end in favour of peers whose round trips all wait in a queue, unless one of them has failed.
 func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQueue) bool {
 	r := &s.rotation
 	mostAsked := 0
@@ -71,7 +71,8 @@ func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQu
 		mostAsked = max(mostAsked, len(asked))
 		hasAskedAll := len(asked) >= min(len(others), maxWorkers-1)
 		isVouchedFor := s.includesHonest(q.takeSenders()) || s.includesHonest(asked)
-		if isVouchedFor || isAskingMore || hasAskedAll || s.areAllSlow(others) {
+		waitsForLink := s.areAllSlow(others) && !q.hasFailed(others)
+		if isVouchedFor || isAskingMore || hasAskedAll || waitsForLink {
 			continue
 		}
 		if r.used == nil {
@@ -83,6 +84,31 @@ func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQu
 			r.rounds++
 		}
 		return true
+	}
+}
+
+// A fetch that brings no block may be ended after stallTime. That time doubles up to maxStallDoublings times, so that
+// false claims cannot keep a slow link from ever finishing a block.
+const (
+	stallTime         = time.Minute
+	maxStallDoublings = 3
+)
+
+// awaitStall reports whether a fetch has to end, because it brings no blocks and holds up another chain. That chain is
+// the node's own, or that of a peer which lacks these blocks. It returns false when ctx ends.
+func (s *Syncer) awaitStall(ctx context.Context, claimed chain.Head, q *blockQueue) bool {
+	for {
+		before := q.arrived()
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(stallTime << min(s.stalls, maxStallDoublings)):
+		}
+		tip := s.ledger.Tip()
+		ready, _, _ := s.betterPeers(tip.Head())
+		if q.arrived() == before && (!claimed.Better(tip.Head()) || q.hasFailed(ready)) {
+			return true
+		}
 	}
 }
 

@@ -124,6 +124,7 @@ type Syncer struct {
 
 	headers  map[peer.ID]*headerSync // owned by Run
 	rotation rotation                // owned by Run, and by the fetch for which it waits
+	stalls   int                     // owned as rotation is; how many fetches in a row awaitStall has ended
 	lacking  *lru.Cache[peer.ID, lack]
 	pulls    chan struct{} // holds one for each batch of pulled transactions that is being checked
 
@@ -278,6 +279,13 @@ func (s *Syncer) busyLink() *wiring.BusyLink {
 	return nil
 }
 
+// hasContentPeer reports whether a peer with quick round trips knows no better chain. A download then does not show that
+// this node waits for its link, because a single peer may have mined a block only to send it slowly.
+func (s *Syncer) hasContentPeer(own chain.Head) bool {
+	content := s.net.Peers(func(theirs chain.Head) bool { return !theirs.Better(own) })
+	return !s.areAllSlow(slices.DeleteFunc(content, func(p Peer) bool { return !p.Online }))
+}
+
 // State is how far this node is behind its peers.
 type State struct {
 	Behind  bool   // a peer claims more work, and can be asked for it
@@ -299,7 +307,7 @@ func (s *Syncer) State() State {
 	ready, waiting, _ := s.betterPeers(tip.Head())
 	better := slices.Concat(ready, waiting)
 	waits := len(better) > 0 && !s.isContradicted(tip.Head())
-	isLinkBusy := waits && s.busyLink() != nil
+	isLinkBusy := waits && s.busyLink() != nil && !s.hasContentPeer(tip.Head())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	counting := slices.DeleteFunc(slices.Clone(better), func(p Peer) bool { return !s.claimCounts(p) })

@@ -26,6 +26,8 @@ const (
 	// maxAsks is how many peers are asked at the same time, each once. Validators are asked in addition, because
 	// strangers can occupy these places by sending votes of later decisions and then not answering.
 	maxAsks = 8
+	// placeHeld is how long a request holds one of these places.
+	placeHeld = 10 * time.Second
 	// maxHandovers is how many handovers, of at most 20 KB each, one answer has.
 	maxHandovers = 500
 	// syncFrom is how far above the tip a final block has to be for sync to fetch it, from several peers.
@@ -70,11 +72,11 @@ func (f *Finalizer) Answer(raw []byte) ([][]byte, error) {
 func (f *Finalizer) pollPeers(ctx context.Context) error {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	asking, done := map[peer.ID]bool{}, make(chan peer.ID)
+	asking, done := map[peer.ID]time.Time{}, make(chan peer.ID)
 	ask := func(id peer.ID) {
-		hasPlace := len(asking) < maxAsks || f.ledger.Final().Validators[chain.Address(id.String())] > 0
-		if !asking[id] && hasPlace {
-			asking[id] = true
+		hasPlace := countRecent(asking) < maxAsks || f.ledger.Final().Validators[chain.Address(id.String())] > 0
+		if asking[id].IsZero() && hasPlace {
+			asking[id] = time.Now()
 			requests.Go(func() {
 				f.fetchDecisions(ctx, id)
 				f.checkDescent(ctx, id)
@@ -105,6 +107,16 @@ func (f *Finalizer) pollPeers(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// countRecent returns how many requests still hold a place. A slow one goes on without it.
+func countRecent(began map[peer.ID]time.Time) (count int) {
+	for _, at := range began {
+		if time.Since(at) < placeHeld {
+			count++
+		}
+	}
+	return count
 }
 
 // peersToAsk returns the validators that have to say how this node voted, and another peer if the

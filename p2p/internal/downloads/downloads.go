@@ -8,7 +8,7 @@
 // is more than twice as fast. All blocks from one peer count as the same thing, since they share a connection and
 // often their transactions. Transactions compete with every other download, and give way to blocks.
 //
-// A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of its speed.
+// A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of their joint speed.
 // Downloads over a fast link end before any of this applies. Giving way wastes little, since package peerlink keeps
 // queues short.
 package downloads
@@ -76,15 +76,21 @@ func (w Want) competesWith(other Want) bool {
 // Table holds the running downloads of a node. Its zero value is ready, and it is safe for concurrent use.
 type Table struct {
 	mu      sync.Mutex
-	running []*Download       // guarded by mu, and so are their fields; oldest first
-	losses  map[peer.ID]*loss // guarded by mu
-	load    load              // guarded by mu
+	running []*Download     // guarded by mu, and so are their fields; oldest first
+	losses  map[loser]*loss // guarded by mu
+	load    load            // guarded by mu
+}
+
+// loser is a peer that has given way with one kind of download.
+type loser struct {
+	peer peer.ID
+	kind Kind
 }
 
 // loss says that a peer was not much faster than another download.
 type loss struct {
 	at   time.Time
-	rate float64 // the highest that the winner has had
+	rate float64 // of both together, or the highest that the winner has had since
 }
 
 // Download is one entry of a Table.
@@ -126,9 +132,15 @@ func (t *Table) Begin(want Want, giveWay func()) (*Download, error) {
 	return d, nil
 }
 
-// mustWait reports whether a peer would give way again as it did lately. The caller holds mu.
+// mustWait reports whether a download would give way, to one over the same connection or as its peer did lately. The caller holds mu.
 func (t *Table) mustWait(want Want, now time.Time) bool {
-	lost, ok := t.losses[want.Peer]
+	holdsConnection := func(d *Download) bool {
+		return d.want.Peer == want.Peer && d.bytes > 0 && now.Sub(d.began) >= Trial && want.competesWith(d.want) && d.isAheadOf(want, 0)
+	}
+	if slices.ContainsFunc(t.running, holdsConnection) {
+		return true
+	}
+	lost, ok := t.losses[loser{want.Peer, want.Kind}]
 	if !ok {
 		return false
 	}
@@ -161,7 +173,8 @@ func (t *Table) mustWait(want Want, now time.Time) bool {
 func (t *Table) isCrowded(want Want) bool {
 	competing := 0
 	for _, d := range t.running {
-		if d.want.Kind == want.Kind && want.competesWith(d.want) {
+		mayBeWithheld := d.bytes == 0 && time.Since(d.began) >= transfer.Silence
+		if !mayBeWithheld && d.want.Kind == want.Kind && want.competesWith(d.want) {
 			competing++
 		}
 	}
@@ -198,8 +211,8 @@ func (d *Download) check() {
 	}
 	now := time.Now()
 	winner := t.winnerOver(d, now)
-	if winner != nil {
-		t.noteLoss(d.want.Peer, winner.rate(now), now)
+	if winner != nil && winner.want.Peer != d.want.Peer {
+		t.noteLoss(loser{d.want.Peer, d.want.Kind}, winner.rate(now)+d.rate(now), now)
 	}
 	ends := isNeedless || winner != nil
 	if ends {
@@ -230,13 +243,13 @@ func (t *Table) winnerOver(d *Download, now time.Time) *Download {
 	return nil
 }
 
-// noteLoss remembers that a peer has given way to a download with a rate. The caller holds mu.
-func (t *Table) noteLoss(id peer.ID, rate float64, now time.Time) {
-	maps.DeleteFunc(t.losses, func(_ peer.ID, old *loss) bool { return now.Sub(old.at) >= longestWait })
+// noteLoss remembers that a peer has given way while the link carried a rate. The caller holds mu.
+func (t *Table) noteLoss(who loser, rate float64, now time.Time) {
+	maps.DeleteFunc(t.losses, func(_ loser, old *loss) bool { return now.Sub(old.at) >= longestWait })
 	if t.losses == nil {
-		t.losses = map[peer.ID]*loss{}
+		t.losses = map[loser]*loss{}
 	}
-	t.losses[id] = &loss{at: now, rate: rate}
+	t.losses[who] = &loss{at: now, rate: rate}
 }
 
 // remove takes a download out of the table. The caller holds mu.
