@@ -17,7 +17,6 @@ const (
 	uplinkCheck = 5 * time.Second
 	// maxUplinkPause is how long an answer may stand still before its reader is taken to have stopped.
 	maxUplinkPause = time.Minute
-	uplinkWait     = 30 * time.Second
 )
 
 // mayBeLarge reports whether a request asks for blocks or transactions.
@@ -44,15 +43,14 @@ func (s *server) isUplinkTaken(st *syncStream) bool {
 	return mustWait
 }
 
-// awaitUplink reports whether the uplink becomes free for a stream within uplinkWait. Refusing at once would fill the
-// link with repeated requests.
+// awaitUplink reports whether the uplink is free for a stream, now or after a wait. Refusing at once would fill the link
+// with repeated requests, and after a longer wait the peer would take the answer for withheld.
 func (s *server) awaitUplink(ctx context.Context, st *syncStream) bool {
-	for began := time.Now(); s.isUplinkTaken(st); sleep(ctx, uplinkCheck, nil) {
-		if ctx.Err() != nil || time.Since(began) >= uplinkWait {
-			return false
-		}
+	if !s.isUplinkTaken(st) {
+		return true
 	}
-	return true
+	sleep(ctx, transfer.Silence*4/5, nil)
+	return !s.isUplinkTaken(st)
 }
 
 // shareUplink resets a stream as soon as it has to leave the uplink to another one. The result ends that watch.

@@ -287,7 +287,11 @@ func liveOnAnyLink(t *testing.T, seed uint64) {
 		bestUplink = max(bestUplink, b.Up)
 	}
 	began = time.Now()
-	limit = lifeSlack + 3*linkTime(size, min(bestUplink, l.bandwidth[peers].Down))/2
+	needed := linkTime(size, min(bestUplink, l.bandwidth[peers].Down))
+	limit = lifeSlack + 3*needed/2
+	if validators > 0 { // Their chain also has up to a few hundred empty blocks, with headers and certificates.
+		limit += needed
+	}
 	l.awaitRecords(l.Join(), txs, began.Add(2*limit))
 	l.requireWithin("the join", began, limit)
 	l.requireNoBlame()
@@ -298,7 +302,8 @@ func liveOnAnyLink(t *testing.T, seed uint64) {
 const lifeSlack = 30 * time.Second
 
 // slowestPath returns how long bytes need to leave their source, to reach the validators and leave them, and to pass the
-// slowest downlink. An uplink carries them for each peer that has no other source.
+// slowest downlink. An uplink carries them for each peer that has no other source. If the quorum needs a slow
+// validator, blocks come too late for their votes, and each producer may put the same records into a block of its own.
 func slowestPath(bytes int, bandwidth []simnet.Bandwidth, source, validators int) time.Duration {
 	out := linkTime(bytes*(len(bandwidth)-1), bandwidth[source].Up)
 	var in, between time.Duration
@@ -308,7 +313,7 @@ func slowestPath(bytes int, bandwidth []simnet.Bandwidth, source, validators int
 			between = max(between, linkTime(bytes, min(b.Up, b.Down)))
 		}
 	}
-	return out + between + in
+	return out + time.Duration(validators)*between + in
 }
 
 func (l *links) requireWithin(what string, began time.Time, limit time.Duration) {
