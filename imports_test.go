@@ -103,7 +103,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node", "assembles and runs a node", "node/internal/usage internal/problems bootstrap chain chain/canonical chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/openchain internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/hashlimit node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif internal/logqueue internal/certlife internal/ending internal/group/trial internal/wiring internal/hashlimitfile node/internal/peerlist"},
 	{"internal/group/joining", "joins a network with an invitation", "bootstrap chain internal/group/founding internal/hostoptions node node/invite"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
-	{"node/simnet", "simulated machines, links and miners", "chain"},
+	{"node/simnet", "simulated machines, links and miners", "chain internal/wiring"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation internal/ending"},
 	{"internal/chainview", "the headers that say which chain an answer comes from", "chain"},
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},

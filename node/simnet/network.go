@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Region is the location of a machine, as an index into a table of latencies.
@@ -59,6 +61,7 @@ func NewNetwork(latencies Latencies, seed uint64) *Network {
 
 // Machine is a computer on the network: an address, a region and a link.
 type Machine struct {
+	wired
 	net    *Network
 	addr   netip.Addr
 	region Region
@@ -90,6 +93,7 @@ func (n *Network) AddMachine(region Region, b Bandwidth) (*Machine, error) {
 		up:   uplink{perSecond: b.Up / 8},
 		down: downlink{perSecond: b.Down / 8, epoch: n.epoch},
 	}
+	wiring.Of(&m.wired).Received = m.received
 	n.machines[m.addr] = m
 	return m, nil
 }
@@ -127,8 +131,13 @@ func (m *Machine) Sent() uint64 {
 	return m.up.bytes
 }
 
-// Received returns how many bytes were sent to the machine, headers included.
-func (m *Machine) Received() uint64 {
+// wires are the functions that only this module's tests call.
+type wires struct{ Received func() uint64 }
+
+type wired = wiring.Wires[wires]
+
+// received returns how many bytes were sent to the machine, headers included.
+func (m *Machine) received() uint64 {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	return m.down.bytes
