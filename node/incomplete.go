@@ -142,6 +142,8 @@ func (c *catchUp) update(n *Node) uint64 {
 		c.target = 0
 	case lagsFar(state, n.cfg.Params.BlockInterval(), n.ledger.RulesVersion(), age):
 		c.target = state.Target
+	case state.Proven && state.Target > state.Height+maxLagBlocks && n.whySlowLink() != "": // Even a few blocks then take long.
+		c.target = state.Target
 	case n.reached() >= c.target && (c.target > 1 || !state.MustCatchUp()):
 		c.target = 0
 	case !state.Behind && !state.MustCatchUp() && c.peersSuffice(n):

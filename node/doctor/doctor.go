@@ -140,8 +140,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"access", c.checkAccess},
 		{"tls", c.checkCertificate},
 		{"bootstrap", c.unlessLinkIsFull(c.checkEntries)},
-		{"peers", c.unlessLinkIsFull(c.checkRemembered)},
-		{"peers", c.checkMissing},
+		{"peers", c.unlessLinkIsFull(c.checkRemembered, c.checkMissing)},
 		{"gossip", c.checkGossip},
 		{"lan", c.checkInterfaces},
 		{"lan", c.checkLinks},
@@ -240,14 +239,21 @@ func activityAt(ctx context.Context, url string) string {
 	return ready.Checks[0].Detail
 }
 
-// unlessLinkIsFull leaves out a check that dials peers while the node waits for its link. The dials would be late, and
-// the peers would get the blame.
-func (c *checker) unlessLinkIsFull(check func(context.Context) []Result) func(context.Context) []Result {
-	return func(ctx context.Context) []Result {
-		if len(c.warningsOf(condition.SlowLink)) > 0 {
-			return []Result{note("not checked, because the node's link is full")}
+const linkIsFull = "not checked, because the node's link is full"
+
+func (c *checker) isLinkFull() bool { return len(c.warningsOf(condition.SlowLink)) > 0 }
+
+// unlessLinkIsFull leaves out checks of peers while the node waits for its link. Their answers would be late, and the
+// peers would get the blame.
+func (c *checker) unlessLinkIsFull(checks ...func(context.Context) []Result) func(context.Context) []Result {
+	return func(ctx context.Context) (results []Result) {
+		if c.isLinkFull() {
+			return []Result{note(linkIsFull)}
 		}
-		return check(ctx)
+		for _, check := range checks {
+			results = append(results, check(ctx)...)
+		}
+		return results
 	}
 }
 
@@ -316,6 +322,9 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	if results == nil {
 		results = c.checkQuorum(ctx, len(all.Validators))
+	}
+	if results == nil && c.isLinkFull() {
+		return []Result{note(linkIsFull)}
 	}
 	if results == nil {
 		return []Result{ok("none of %d is missing", len(all.Validators))}
