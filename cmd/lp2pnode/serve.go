@@ -121,6 +121,7 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	}
 	startup := httpguard.ServeStartup(ctx, listener, httpguard.StartupConfig{
 		Activity: "asking the node, and unlocking the key", Quiet: httpguard.UsualStart, Logger: log.Logger,
+		Limit: s.timeout, Refuse: serve.RefuseWhileStarting,
 	})
 	defer startup.Close()
 	server, err := s.open(ctx, startup, log.Logger)

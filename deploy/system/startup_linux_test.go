@@ -85,3 +85,20 @@ func TestNodeAnswersProbesWhileItWaitsForItsChain(t *testing.T) {
 		t.Errorf("the request that came during the start got %q", status)
 	}
 }
+
+func TestStartingGatewayAnswersAfterItsTimeout(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	gateway := freeHostPort(t)
+	startKillable(t, exec.Command("lp2pnode", "serve", "--data-dir", homeWith(t, keys.Generate()), "--api", freeHostPort(t),
+		"--address", gateway, "--token-file", filepath.Join(t.TempDir(), "token"), "--timeout", "1s"))
+	awaitPage(t, gateway, "/livez", `"ok":true`)
+	response, err := http.Post("http://"+gateway+"/v1/records", "application/json", strings.NewReader(`{"text":"early"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusServiceUnavailable || response.Header.Get("Retry-After") == "" {
+		t.Errorf("want status 503 with Retry-After, got %s and %v", response.Status, response.Header)
+	}
+}

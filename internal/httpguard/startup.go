@@ -24,11 +24,16 @@ type StartupConfig struct {
 	Quiet    time.Duration // for so long after the beginning, probes wait too, so that a quick start shows nothing new
 	// MustWait, if not nil, finds the probes that only the service itself can answer.
 	MustWait func(*http.Request) bool
-	Logger   *slog.Logger
+	// Limit, if not 0, is how long a request is held at most. Refuse answers it then, and the service never gets it.
+	// It needs an Activity.
+	Limit  time.Duration
+	Refuse func(w http.ResponseWriter, activity string)
+	Logger *slog.Logger
 }
 
 // Startup serves the listener of a service until the service can. It answers /livez and /readyz, and
-// holds all other requests until the service takes over. It is safe for concurrent use.
+// holds all other requests until the service takes over. It drops those whose clients have left by then.
+// It is safe for concurrent use.
 //
 // The connections of that time stay with the Startup's own server, which passes one request of each to
 // the service's handler. All later connections go straight to the service's server.
@@ -63,7 +68,8 @@ func ServeStartup(ctx context.Context, l net.Listener, cfg StartupConfig) *Start
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	s.cancel = cancel
-	server := NewServer(ctx, http.HandlerFunc(s.serveHTTP), cfg.Logger)
+	// No service lets a body pause for longer, and each applies its own limit once it has the request.
+	server := NewPatientServer(ctx, http.HandlerFunc(s.serveHTTP), WriteSilence, cfg.Logger)
 	limited := LimitConnections(server, &earlyListener{Startup: s, stopped: make(chan struct{})}, cfg.Logger)
 	var running sync.WaitGroup
 	running.Go(s.accept)
@@ -95,14 +101,7 @@ func (s *Startup) HandOver(ctx context.Context, handler http.Handler) net.Listen
 // Close closes the listener and the connections of the start. Requests that still wait get no answer.
 func (s *Startup) Close() { s.close() }
 
-func (s *Startup) hasStarted() bool {
-	select {
-	case <-s.started:
-		return true
-	default:
-		return false
-	}
-}
+func (s *Startup) hasStarted() bool { return isClosed(s.started) }
 
 // accept passes connections to whichever server takes them. An Accept cannot be interrupted, so the
 // service's server gets its first connection from here.
@@ -143,24 +142,47 @@ func (s *Startup) await(ctx context.Context, mayBeEarly bool) bool {
 	}
 }
 
+// hold is await within the limit of a request.
+func (s *Startup) hold(r *http.Request) (isInTime bool) {
+	ctx := r.Context()
+	if s.cfg.Limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.cfg.Limit)
+		defer cancel()
+	}
+	mayBeEarly := IsProbe(ProbeAsGet(r)) && (s.cfg.MustWait == nil || !s.cfg.MustWait(r))
+	return s.await(ctx, mayBeEarly)
+}
+
 func (s *Startup) serveHTTP(w http.ResponseWriter, r *http.Request) {
-	probe := ProbeAsGet(r)
-	mayBeEarly := IsProbe(probe) && (s.cfg.MustWait == nil || !s.cfg.MustWait(r))
-	if !s.await(r.Context(), mayBeEarly) {
+	arrived := time.Now()
+	var body *heldBody
+	if r.Body != http.NoBody {
+		body = holdBody(http.NewResponseController(w), r)
+		defer body.stop()
+	}
+	isInTime := s.hold(r)
+	isAbandoned := body != nil && body.isAbandoned()
+	if isAbandoned || r.Context().Err() != nil {
 		panic(http.ErrAbortHandler) // or net/http would answer with status 200
 	}
-	if r.Header.Get("Upgrade") == "" { // so that the client's next request reaches the service's server, and its limits
+	r = r.WithContext(context.WithValue(r.Context(), heldKey{}, time.Since(arrived)))
+	if body != nil {
+		r.Body = body
+	}
+	if r.Header.Get("Upgrade") == "" || !isInTime { // so that the client's next request reaches the service's server, and its limits
 		w.Header().Set("Connection", "close")
 	}
-	if s.hasStarted() {
+	switch {
+	case !isInTime:
+		s.cfg.Refuse(w, *s.activity.Load())
+	case s.hasStarted():
 		s.handler.ServeHTTP(w, r)
-		return
-	}
-	if probe.URL.Path == "/livez" {
+	case ProbeAsGet(r).URL.Path == "/livez":
 		WriteHealth(w)
-		return
+	default:
+		WriteHealth(w, FailedCheck{Name: "start", Code: CodeStarting, Detail: *s.activity.Load(), Fix: "wait for the start to end; the log says more"})
 	}
-	WriteHealth(w, FailedCheck{Name: "start", Code: CodeStarting, Detail: *s.activity.Load(), Fix: "wait for the start to end; the log says more"})
 }
 
 // FailedCheck is a check of /readyz that fails, in the form of client.Check.

@@ -32,7 +32,7 @@ func (s *Server) itemRequest(r *http.Request) (proof, error) {
 	if wanted.File != nil {
 		kind = fileItem
 	}
-	ctx, cancel := context.WithTimeoutCause(r.Context(), s.cfg.Timeout, errTimeout)
+	ctx, cancel := s.withTimeout(r)
 	defer cancel()
 	return s.aggregator.prove(ctx, kind, leaf)
 }

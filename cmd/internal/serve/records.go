@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 // postRecord is POST /v1/records.
@@ -90,7 +91,7 @@ func (s *Server) recordRequest(r *http.Request) (proof, error) {
 		return nil, err
 	}
 	digest := chain.Hash(sha256.Sum256([]byte(data))) // as the client has sent it
-	ctx, cancel := context.WithTimeoutCause(r.Context(), s.cfg.Timeout, errTimeout)
+	ctx, cancel := s.withTimeout(r)
 	defer cancel()
 	if wanted.Subject != "" {
 		if wanted.Subject, err = job.Subject(ctx, s.cfg.Node, wanted.Subject); err != nil {
@@ -104,3 +105,14 @@ func (s *Server) recordRequest(r *http.Request) (proof, error) {
 }
 
 var errTimeout = errors.New("the chain has not made the record final in time")
+
+// withTimeout returns the context in which a request waits for its proof. Its wait for the server's start counts too.
+func (s *Server) withTimeout(r *http.Request) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(r.Context(), s.cfg.Timeout-httpguard.HeldFor(r.Context()), errTimeout)
+}
+
+// RefuseWhileStarting answers a request that has waited in vain for the server's start.
+func RefuseWhileStarting(w http.ResponseWriter, activity string) {
+	w.Header().Set("Cache-Control", "no-store")
+	WriteProblem(w, http.StatusServiceUnavailable, "not_final", "the server is still starting ("+activity+"), and has not carried out the request; repeat it")
+}
