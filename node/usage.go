@@ -97,7 +97,8 @@ func (w *usageWatch) measureFirst(n *Node) {
 
 // measure keeps the last samples after an error. A reorg passes, and the store reports its damage itself.
 func (w *usageWatch) measure(ctx context.Context, n *Node, tip uint64) (reads int) {
-	week, err := usage.Measure(ctx, n.store, n.cfg.rules, tip, usageWindow, n.cfg.Now())
+	signers := usage.Signers(n.store.Finality())
+	week, err := usage.Measure(ctx, n.store, n.cfg.rules, signers, tip, usageWindow, n.cfg.Now())
 	if err != nil {
 		return 0
 	}
@@ -106,7 +107,7 @@ func (w *usageWatch) measure(ctx context.Context, n *Node, tip uint64) (reads in
 		w.hour.Store(nil)
 		return week.Reads
 	}
-	hour, err := usage.Measure(ctx, n.store, n.cfg.rules, tip, time.Hour, n.cfg.Now())
+	hour, err := usage.Measure(ctx, n.store, n.cfg.rules, signers, tip, time.Hour, n.cfg.Now())
 	if err == nil {
 		w.hour.Store(&hour)
 	}

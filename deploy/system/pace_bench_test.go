@@ -44,10 +44,16 @@ func measurePace(b *testing.B, c *consortium, moments []time.Duration, d time.Du
 	all.add("B-per-record", float64(compactedBytes(b, last)-storedBefore)/float64(len(moments)))
 }
 
-// compactedBytes stops a node, and merges its tables as the store does in its last level. It returns their size.
+// compactedBytes stops a node, and returns the result of compactStore.
 func compactedBytes(b *testing.B, p *process) int64 {
 	b.Helper()
 	p.Stop()
+	return compactStore(b, p.Dir)
+}
+
+// compactStore merges the tables of a data directory as the store does in its last level. It returns their size.
+func compactStore(b testing.TB, dir string) int64 {
+	b.Helper()
 	zstd := *sstable.ZstdCompression
 	zstd.DataBlocks.Level = 1
 	options := &pebble.Options{Logger: quiet{}}
@@ -56,7 +62,7 @@ func compactedBytes(b *testing.B, p *process) int64 {
 		options.Levels[i].Compression = func() *sstable.CompressionProfile { return &zstd }
 		options.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
-	db, err := pebble.Open(filepath.Join(p.Dir, "chain"), options)
+	db, err := pebble.Open(filepath.Join(dir, "chain"), options)
 	if err != nil {
 		b.Fatal(err)
 	}

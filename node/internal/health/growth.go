@@ -31,7 +31,8 @@ func Notes(f *Facts) []Check {
 	if d.DaysLeft() > ForecastDays || d.Growth != nil { // The warning says more.
 		return nil
 	}
-	detail := fmt.Sprintf("at the %s a day of the last week, the disk is full in %s%s", sizeText(d.Week.BytesPerDay), daysText(d.DaysLeft()), describeWriters(d.Week.Writers))
+	detail := fmt.Sprintf("at the %s a day of the last %s, the disk is full in %s%s",
+		sizeText(d.Week.BytesPerDay), periodText(d.Week.Age), daysText(d.DaysLeft()), describeWriters(d.Week.Writers))
 	return []Check{{Name: "growth", Code: "disk_forecast", Detail: detail, Fix: f.growthFix(&d.Week, d.Week.Producers)}}
 }
 
@@ -114,4 +115,18 @@ func daysText(days float64) string {
 		return "1 day"
 	}
 	return fmt.Sprintf("%d days", int(days))
+}
+
+// periodText names the period of a sample after "the last". age is 0 unless the chain is younger than a week.
+func periodText(age time.Duration) string {
+	switch hours := int(math.Round(age.Hours())); {
+	case age == 0:
+		return "week"
+	case hours <= 1:
+		return "hour"
+	case hours < 48:
+		return fmt.Sprintf("%d hours", hours)
+	default:
+		return fmt.Sprintf("%.0f days", age.Hours()/24)
+	}
 }

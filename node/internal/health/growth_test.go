@@ -56,3 +56,12 @@ func TestNoteComesHalfAYearAheadAndIsNoWarning(t *testing.T) {
 		t.Errorf("184 days ahead: %+v", notes)
 	}
 }
+
+func TestForecastNamesThePeriodThatWasMeasured(t *testing.T) {
+	for age, want := range map[time.Duration]string{0: "week", time.Hour: "hour", 5 * time.Hour: "5 hours", 70 * time.Hour: "3 days"} {
+		notes := Notes(&Facts{Disk: Disk{Room: 1e9, Week: usage.Sample{BytesPerDay: 1e8, Age: age}}})
+		if len(notes) != 1 || !strings.Contains(notes[0].Detail, "a day of the last "+want+",") {
+			t.Errorf("want a note about the last %s, got %+v", want, notes)
+		}
+	}
+}

@@ -24,7 +24,9 @@ const (
 	minPeriod = time.Hour
 
 	// These are what the store keeps after compaction, with all indexes (docs/performance.md).
-	signedBlockBytes = 675 // with half a certificate
+	signedBlockBytes = 480
+	certificateBytes = 102 // without its signatures
+	signatureBytes   = 96
 	minedBlockBytes  = 460
 	storedPerRawByte = 2.0 / 3
 
@@ -42,6 +44,7 @@ type Chain interface {
 
 // Sample describes the blocks of a window of time.
 type Sample struct {
+	Age            time.Duration // the period that was measured, if the chain is younger than the window; otherwise 0
 	BytesPerDay    float64
 	PairsPerSecond float64 // blocks with transactions
 	Overhead       float64 // the part of the bytes that blocks take without their transactions
@@ -67,8 +70,8 @@ type measurement struct {
 	keyNames map[chain.Address]string
 }
 
-// Measure returns a sample of the blocks up to a tip that are at most a window old.
-func Measure(ctx context.Context, c Chain, rules *chain.Rules, tip uint64, window time.Duration, now time.Time) (Sample, error) {
+// Measure returns a sample of the blocks up to a tip that are at most a window old. signers is the result of Signers.
+func Measure(ctx context.Context, c Chain, rules *chain.Rules, signers float64, tip uint64, window time.Duration, now time.Time) (Sample, error) {
 	m := &measurement{
 		chain: c, rules: sigbatch.Unsigned(rules), random: rand.New(rand.NewPCG(1, 2)),
 		writers: map[string]float64{}, byMiner: map[string]float64{}, keyNames: map[chain.Address]string{},
@@ -81,14 +84,11 @@ func Measure(ctx context.Context, c Chain, rules *chain.Rules, tip uint64, windo
 	if err != nil {
 		return Sample{}, err
 	}
-	blockBytes := float64(minedBlockBytes)
-	if rules.Params.Validators != nil {
-		blockBytes = signedBlockBytes
-	}
 	for _, h := range headers {
-		m.byMiner[string(h.Miner)] += weight * blockBytes
+		bytes := weight * blockBytes(&rules.Params, &h, signers)
+		m.byMiner[string(h.Miner)] += bytes
+		m.largest = max(m.largest, bytes)
 	}
-	m.largest = weight * blockBytes
 	overhead := sum(m.byMiner)
 	headers = slices.DeleteFunc(headers, func(h chain.Header) bool { return h.TxCount == 0 })
 	if err := m.sampleBodies(ctx, headers, weight); err != nil {
@@ -99,10 +99,50 @@ func Measure(ctx context.Context, c Chain, rules *chain.Rules, tip uint64, windo
 		BytesPerDay: bytes / period.Hours() * 24, PairsPerSecond: weight * float64(len(headers)) / period.Seconds(),
 		Overhead: overhead / bytes, Writers: sharesOf(m.writers), Reads: m.reads,
 	}
+	if period < window {
+		s.Age = period
+	}
 	if m.largest <= maxBlockShare*bytes {
 		s.Producers = sharesOf(m.byMiner)
 	}
 	return s, nil
+}
+
+// blockBytes returns what a block takes without its transactions. The store keeps a certificate for each block that has any.
+func blockBytes(p *chain.Params, h *chain.Header, signers float64) float64 {
+	switch {
+	case p.Validators == nil:
+		return minedBlockBytes
+	case h.TxCount == 0:
+		return signedBlockBytes
+	}
+	return signedBlockBytes + certificateBytes + signers*signatureBytes
+}
+
+// Decisions is the stored finality of a chain.
+type Decisions interface {
+	LastDecision() (chain.Handover, error)
+	Decisions(seq uint64, limit int) ([]chain.Handover, error)
+}
+
+// Signers returns the mean number of signatures in the latest certificates, or 0 if there are none. It counts
+// them, because the size of a quorum depends on the powers of those validators that happen to answer first.
+func Signers(d Decisions) float64 {
+	const latest = 16
+	last, err := d.LastDecision()
+	if err != nil { // The store reports its damage itself.
+		return 0
+	}
+	seq := last.After().Seq
+	decisions, _ := d.Decisions(seq-min(seq, latest-1), latest)
+	var signatures, certificates float64
+	for _, one := range decisions {
+		if one.Certificate != nil {
+			signatures += float64(len(one.Certificate.Signatures))
+			certificates++
+		}
+	}
+	return signatures / max(certificates, 1)
 }
 
 // findWindow returns the first height of a window, and for how long the chain has had blocks within it.

@@ -78,7 +78,7 @@ func (c madeUp) measure(t *testing.T) Sample {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Measure(t.Context(), reader{c, map[chain.Hash]uint64{}}, rules, c.tip, 7*24*time.Hour, now)
+	s, err := Measure(t.Context(), reader{c, map[chain.Hash]uint64{}}, rules, 3, c.tip, 7*24*time.Hour, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,8 @@ func TestOldChainIsMeasuredByABoundedSample(t *testing.T) {
 	s := madeUp{tip: 600_000_000, every: time.Second / 2, records: func(height uint64) (int, int) {
 		return int(height / 2 % 4 / 3), int(height % 2 * 20) // East writes each fourth pair.
 	}}.measure(t)
-	want := 86_400 * (2*signedBlockBytes + 20*storedPerRawByte*float64(len(record(0).Raw())))
-	if !isNear(s.BytesPerDay, want, 0.15) || !isNear(s.PairsPerSecond, 1, 0.1) || s.Reads > 3000 {
+	want := 86_400 * (2*signedBlockBytes + certificateBytes + 3*signatureBytes + 20*storedPerRawByte*float64(len(record(0).Raw())))
+	if !isNear(s.BytesPerDay, want, 0.15) || !isNear(s.PairsPerSecond, 1, 0.1) || s.Reads > 3000 || s.Age != 0 {
 		t.Errorf("want about %.0f bytes a day in a pair a second, got %+v", want, s)
 	}
 	if s.Writers[0].Name != "north" || !isNear(s.Writers[0].Fraction, 0.75, 0.15) || len(s.Producers) != 4 || s.Producers[0].Fraction > 0.4 {
@@ -114,7 +114,7 @@ func TestOneLargeBlockNamesItsWriterButNotItsProducer(t *testing.T) {
 
 func TestYoungChainCountsAsAnHourOld(t *testing.T) {
 	none := func(uint64) (int, int) { return 0, 0 }
-	if s := (madeUp{tip: 10, every: time.Second, records: none}).measure(t); s.BytesPerDay != 24*10*signedBlockBytes || s.Overhead != 1 {
+	if s := (madeUp{tip: 10, every: time.Second, records: none}).measure(t); s.BytesPerDay != 24*10*signedBlockBytes || s.Overhead != 1 || s.Age != time.Hour {
 		t.Errorf("got %+v", s)
 	}
 	if s := (madeUp{records: none}).measure(t); s.BytesPerDay != 0 {
