@@ -13,13 +13,14 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const (
-	groupFile = "group.json" // a members.State; a node that has it never admits everybody
-	trustFile = "trust.txt"  // the hash of a final block, from an invitation
+	groupFile = datadir.GroupName // a members.State; a node that has it never admits everybody
+	trustFile = "trust.txt"       // the hash of a final block, from an invitation
 )
 
 // openMembers reads the list of the group that this node belongs to, or makes a new group. A

@@ -73,7 +73,7 @@ func listRemains(fs vfs.FS, dir string) ([]string, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
 	}
-	names = slices.DeleteFunc(names, isSystemFile)
+	names = slices.DeleteFunc(names, datadir.IsSystemFile)
 	isMarked := slices.Contains(names, unfinishedName)
 	isLocked := slices.Contains(names, lockName)
 	for _, name := range names {
@@ -88,11 +88,12 @@ func listRemains(fs vfs.FS, dir string) ([]string, error) {
 
 // isWrittenByBackup reports whether a backup writes this name before its genesis file, which completes it.
 func isWrittenByBackup(name string) bool {
-	file, isPartial := strings.CutSuffix(name, ".partial")
+	file, isPartial := strings.CutSuffix(name, datadir.PartialSuffix)
 	if file == GenesisFile {
 		return isPartial
 	}
-	return slices.Contains([]string{datadir.DatabaseName, groupFile, memberFile, backupFile}, file) || temporaryChain.MatchString(name)
+	written := datadir.Names(func(e datadir.Entry) bool { return e.Backups != datadir.InNoBackup })
+	return slices.Contains(written, file) || temporaryChain.MatchString(name)
 }
 
 // clear removes what an unfinished backup has written, unless a process uses that. The mark stays, so that the next

@@ -24,7 +24,7 @@ var ErrIncomplete = errors.New("the node has only a part of the chain")
 
 // catchUpFile exists in a data directory while its node lacks a part of the chain. It tells the
 // commands that read the directory of a stopped node, which have no peers to ask.
-const catchUpFile = "catch-up.json"
+const catchUpFile = datadir.CatchUpName
 
 // A node that follows the chain is often a moment behind its peers. It counts as catching up only if
 // it lacks more than the blocks of maxLag, and more than maxLagBlocks.

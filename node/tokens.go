@@ -1,8 +1,11 @@
 package node
 
-import "github.com/lp2pnode/lp2pnode/internal/token"
+import (
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/token"
+)
 
-const readersFile = "tokens.json" // the hashes of the reading tokens
+const readersFile = datadir.ReadersName // the hashes of the reading tokens
 
 // readers has the named tokens with which people and programs read through the API. Node embeds it,
 // so token.SetOf returns them.

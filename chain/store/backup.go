@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
@@ -118,7 +119,7 @@ func (j *copyJob) copyProgress() func(done, total uint64) {
 
 // install puts the database that a job copies in place, once it is checked.
 func (l *Lock) install(ctx context.Context, job copyJob) (tip chain.State, err error) {
-	err = l.putInPlace(func(temporary string) error {
+	err = l.putCopyInPlace(func(temporary string) error {
 		copier, err := job.write(temporary)
 		if err != nil {
 			return err
@@ -135,6 +136,19 @@ func (l *Lock) install(ctx context.Context, job copyJob) (tip chain.State, err e
 		return cmp.Or(err, db.close())
 	})
 	return tip, job.blame(ctx, err)
+}
+
+// putCopyInPlace is putInPlace, but also fills an empty directory, which may be a new disk that is mounted there.
+func (l *Lock) putCopyInPlace(write func(temporary string) error) error {
+	if !datadir.HasEmptyDatabase(l.fs, l.dir) {
+		return l.putInPlace(write)
+	}
+	if vfs.Root(l.fs) == vfs.Default { // Root may have prepared the disk for a service.
+		if err := safefile.InheritOwner(l.database()); err != nil {
+			return err
+		}
+	}
+	return datadir.Fill(l.fs, l.dir, write)
 }
 
 // finish checks the rows of a copy whose checksums are right, and marks it as a copy.

@@ -5,13 +5,20 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -51,7 +58,8 @@ long as a plain copy.
 
 With --snapshot, the command makes the same checks, but links the files of the chain instead of
 copying them, so DIR must be on the same file system. Let restic, borg or rsync copy the snapshot,
-which then costs as much as the chain has changed, and remove it afterwards.
+which then costs as much as the chain has changed, and remove it afterwards. A snapshot also has the
+signing keys of the data directory and the addresses of the node's peers, so keep it private.
 
 The backup does not contain the node's key, because only one node on the network may use that key.
 Since node.key is the node's identity, keep a copy of it elsewhere.`,
@@ -81,6 +89,8 @@ Since node.key is the node's identity, keep a copy of it elsewhere.`,
 		b, err := write(ctx, dir, bar.show)
 		bar.end()
 		switch {
+		case *snapshot && lacksSnapshots(ctx, api, err):
+			err = fmt.Errorf("the node at %s runs an earlier release, which makes no snapshots: upgrade and restart it, or pass --quick instead", api.Redacted())
 		case err != nil || info.directory != nil:
 		case *remote || !info.local:
 			fmt.Fprintf(c.err, "%s is a path of the node at %s\n", dir, api.Redacted())
@@ -99,10 +109,20 @@ Since node.key is the node's identity, keep a copy of it elsewhere.`,
 	})
 }
 
+// lacksSnapshots reports whether a node has refused a snapshot because it does not know them. They came
+// with the release that added the store to the status.
+func lacksSnapshots(ctx context.Context, api *client.Client, refusal error) bool {
+	if problemOf(refusal).Status != http.StatusUnprocessableEntity {
+		return false
+	}
+	status, err := api.Status(ctx)
+	return err == nil && status.Store == nil
+}
+
 // findBackup returns an error if the backup that a node on this machine wrote is not in dir. A
 // service has temporary directories of its own, which vanish when it stops.
 func (c *cli) findBackup(dir string, want *client.Backup) error {
-	raw, err := readInput(filepath.Join(dir, "backup.json"), nil, 64<<10)
+	raw, err := readInput(filepath.Join(dir, datadir.ManifestName), nil, 64<<10)
 	if errors.Is(err, os.ErrPermission) {
 		fmt.Fprintf(c.err, "lp2pnode: you may not read %s: check as root that the backup is there\n", dir)
 		return nil
@@ -121,6 +141,9 @@ func newRestore(c *cli) *cobra.Command {
 		Long: `Restore a backup into a data directory that does not contain a chain yet, and verify the copy. An
 existing node.key in that directory is kept; without one, the node gets a new identity. To move a
 node to another machine, copy its node.key as well, and never start the old node again.
+
+The command refuses a directory whose genesis file names another chain, unless that is the built-in
+one. It tells you if the restored node knows no peer, and so needs --bootstrap.
 
 A restored validator does not know how it has voted since the backup, so it waits until the other
 validators have finalized a new block before it votes again. If you know that it has not voted since
@@ -154,6 +177,7 @@ data directory.`,
 			restore = node.MoveRestore
 			done = "moved"
 		}
+		aside := trial.NextAside(vfs.Default, dir)
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
 		if err == nil {
@@ -165,16 +189,23 @@ data directory.`,
 		if err != nil {
 			return stopFirst(err)
 		}
-		c.emit(fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick})
+		needsBootstrap := !knowsAddresses(dir) && ending.ReadMarker(dir) == nil
+		c.emit(fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick, "needs_bootstrap": needsBootstrap})
 		c.out.printf("%s has chain %s up to block %d, %s: %s%s\n", dir, b.ChainID, b.Height, b.Tip, done, checkedText(b.Quick))
+		if exists(aside) {
+			c.out.printf("The files of the built-in chain lan are now in %s.\n", aside)
+		}
 		if b.Quick {
 			c.out.printf("The node verifies the rest in the background, and lp2pnode status warns until it has finished.\n")
 		}
-		if _, err := os.Stat(filepath.Join(dir, "members.json")); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, datadir.MembersName)); err != nil {
 			c.out.printf("It has no member list. If your network is permissioned, first copy members.json there from one of its members.\n")
 		}
+		if needsBootstrap {
+			c.out.printf("It knows no peer. If the chain has other nodes, it needs --bootstrap with the address of one of them.\n")
+		}
 		start := "Start it"
-		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, datadir.NodeKeyName)); err != nil {
 			c.out.printf("If it replaces a node, first copy the node.key of that node there, or pass its --node-key-agent. Otherwise it gets a new identity.\n")
 			start = "Then start it"
 		}
@@ -182,4 +213,12 @@ data directory.`,
 		return nil
 	})
 	return c.withResults(withPurpose(cmd, toChange))
+}
+
+// knowsAddresses reports whether a data directory has the address of another node, from its peer book or its founding.
+func knowsAddresses(dir string) bool {
+	remembered, _ := bootstrap.Remembered(vfs.Default, filepath.Join(dir, datadir.PeersName)) // none after an error
+	s, _ := founding.Load(vfs.Default, dir)
+	isFounded := s != nil && s.Confirmed && s.Rules().Genesis().Hash == chainOf(dir)
+	return len(remembered) > 0 || isFounded && len(s.Entries(func(peer.ID) bool { return true })) > 0
 }

@@ -76,6 +76,8 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		d, err := node.OpenDirectory(o.node, access())
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
 			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
+		} else if ok {
+			return fmt.Errorf("%w, or run its node with an API, through which this command would ask it", stopFirst(err))
 		} else if err != nil {
 			return o.openError(stopFirst(err))
 		}

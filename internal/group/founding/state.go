@@ -21,7 +21,7 @@ import (
 
 const (
 	// FileName is the file of a State in a data directory. It stays after the founding.
-	FileName     = "founding.json"
+	FileName     = datadir.FoundingName
 	maxFileBytes = 1 << 20
 )
 

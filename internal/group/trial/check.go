@@ -35,8 +35,13 @@ func (r Replacement) Check() error {
 	if err != nil {
 		return err
 	}
-	_, err = r.check(lock)
-	return errors.Join(err, lock.Close())
+	return errors.Join(r.CheckLocked(lock), lock.Close())
+}
+
+// CheckLocked is Check for a caller that holds the lock of the directory.
+func (r Replacement) CheckLocked(lock *store.Lock) error {
+	_, err := r.check(lock)
+	return err
 }
 
 // check also returns the height of the trial.
@@ -96,9 +101,9 @@ func FindTransaction(s *store.Store, above uint64) (tip uint64, found bool, err 
 
 // hasMemberList does not count the list of the next chain, which an operator has restored together with the keys.
 func (r Replacement) hasMemberList() bool {
-	list, err := r.readFile("members.json")
+	list, err := r.readFile(datadir.MembersName)
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = r.FS.Stat(r.FS.PathJoin(r.Dir, "group.json")) // a member that has lost its list still has this
+		_, err = r.FS.Stat(r.FS.PathJoin(r.Dir, datadir.GroupName)) // a member that has lost its list still has this
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	if err == nil {

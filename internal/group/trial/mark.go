@@ -18,7 +18,7 @@ import (
 
 const (
 	// MarkName is the mark in a data directory. Only its existence counts, and only beside the trial's genesis file.
-	MarkName = "provisional.txt"
+	MarkName = datadir.TrialMarkName
 
 	markText = "This node is on the built-in chain only because no bootstrap peer handed out a chain in time.\n" +
 		"A start that leads to another chain replaces it. Delete this file to keep the built-in chain.\n"

@@ -2,12 +2,8 @@ package datadir
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-const (
-	// DatabaseName is the directory of the chain's database.
-	DatabaseName = "chain"
-	// AsideSuffix follows the name of a database that does not open, while the node fetches the chain again.
-	AsideSuffix = ".before-repair"
-)
+// AsideSuffix follows the name of a database that does not open, while the node fetches the chain again.
+const AsideSuffix = ".before-repair"
 
 // HasAside reports whether a data directory has a database that was set aside, so that its store lacks
 // blocks. It does not lock the directory.

@@ -34,7 +34,7 @@ func CheckLinks(files vfs.FS, dir string) error {
 	if vfs.Root(files) != vfs.Default {
 		return nil
 	}
-	paths := []string{filepath.Join(dir, DatabaseName), filepath.Join(dir, "node.key")}
+	paths := []string{filepath.Join(dir, DatabaseName), filepath.Join(dir, NodeKeyName)}
 	for above := filepath.Clean(dir); filepath.Dir(above) != above; above = filepath.Dir(above) {
 		paths = append(paths, above)
 	}
