@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -22,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -125,6 +127,7 @@ func (s *service) run(ctx context.Context, address *apiAddress) error {
 		}
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
+	s.reportReload(nil) // The unit waits for a result only if the file exists, because earlier releases write none.
 	g.Go(func() error { return s.reloadOnRequest(ctx) })
 	select {
 	case <-ctx.Done():
@@ -147,21 +150,21 @@ func (s *service) reloadOnRequest(ctx context.Context) error {
 			return nil
 		case <-requests:
 			s.notify(daemon.SdNotifyReloading, daemon.SdNotifyMonotonicUsec())
-			s.reload()
+			s.reportReload(s.reload())
 			s.notify(daemon.SdNotifyReady)
 		}
 	}
 }
 
 // reload reads the settings again. If one is wrong, nothing changes.
-func (s *service) reload() {
+func (s *service) reload() error {
 	o, err := s.settings.options()
 	if err == nil {
 		err = s.node.Reload(o.node)
 	}
 	if err != nil {
 		s.log.Error("configuration not reloaded", "error", oneLine(err))
-		return
+		return err
 	}
 	s.log.setLevel(o.logLevel)
 	changed := []string{}
@@ -178,6 +181,25 @@ func (s *service) reload() {
 		}
 	}
 	s.log.Info("configuration reloaded", "changed", changed)
+	return nil
+}
+
+// reloadFileVariable names the file from which the ExecReload of the shipped units learns the result of its signal.
+const reloadFileVariable = "LP2PNODE_RELOAD_FILE"
+
+// reportReload replaces that file, if there is one, by the error of a reload. After a success, it is empty.
+func (s *service) reportReload(result error) {
+	path := s.settings.env.get(reloadFileVariable)
+	if path == "" {
+		return
+	}
+	var text []byte
+	if result != nil {
+		text = fmt.Appendln(nil, "lp2pnode:", printable(oneLine(result)))
+	}
+	if err := newfile.Replace(vfs.Default, path, text); err != nil {
+		s.log.Warn("cannot tell systemd the result of a reload", "error", err)
+	}
 }
 
 // reportToSystemd reports the state of a ready node to systemd, if systemd started it, until
