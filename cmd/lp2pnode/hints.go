@@ -41,6 +41,7 @@ var hints = []hint{
 	{hasJobCode(job.CodeLogContinues), advise("lp2pnode verify prints that id"), exitFailure},
 
 	{isSilentProxy, nil, exitFailure}, // the error has the advice
+	{hasType[serviceError], adviseService, exitFailure},
 	{hasType[noNodeError], adviseChains, exitFailure},
 	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
 	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},

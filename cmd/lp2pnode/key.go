@@ -313,7 +313,7 @@ func (k *keyring) noKey(advice string) error {
 	if k.options.given("data-dir") {
 		fix += " --data-dir " + shellQuote(k.options.node.DataDir)
 	}
-	return usagef("%w in %s; %s", errNoKey, k.searched(), cmp.Or(advice, k.keysElsewhere(), fix))
+	return usagef("%w in %s; %s", errNoKey, k.searched(), cmp.Or(k.keysOfServices(), advice, k.keysElsewhere(), fix))
 }
 
 // keysElsewhere says what to do if --data-dir names the directory of a node, but the keys are in the
@@ -355,7 +355,7 @@ func (k *keyring) address(s string) (chain.Address, error) {
 	}
 	entry, err := k.choose(s)
 	if errors.Is(err, keys.ErrName) || errors.Is(err, keys.ErrNotFound) {
-		return "", usagef("%.60q is neither an address (12D3KooW…) nor the name of a key in %s; lp2pnode key list shows your keys", s, k.searched())
+		return "", k.withKeysOfServices(usagef("%.60q is neither an address (12D3KooW…) nor the name of a key in %s; lp2pnode key list shows your keys", s, k.searched()))
 	}
 	return entry.Address, err
 }

@@ -197,6 +197,9 @@ func (k *keyring) chooseIn(store *keys.Store, id string) (keys.Entry, error) {
 		if errors.Is(err, keys.ErrNotFound) && k.keysElsewhere() != "" {
 			return entry, fmt.Errorf("%w; %s", err, k.keysElsewhere())
 		}
+		if errors.Is(err, keys.ErrNotFound) {
+			return entry, k.withKeysOfServices(keyError(err))
+		}
 		return entry, keyError(err)
 	}
 	entries, wrong := store.List()

@@ -66,6 +66,9 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 	}
 	p := purposeOf(cmd)
 	c.locate(cmd.Context(), p, nil)
+	if l := c.settings.location; p == toDiagnose && !l.facts.NamesDir && l.Node == nil && !l.facts.Default.Exists {
+		sayServices(c.err, l.facts.Default.Dir)
+	}
 	warnsInLog := p == toStart || p == toJoin
 	if l := c.settings.location; l.namesake != nil && !warnsInLog && p != toVerify { // a verdict stays the first line
 		fmt.Fprintf(c.err, "warning: %s: %s\n", missedNamesakeText, printable(l.namesakeFix()))

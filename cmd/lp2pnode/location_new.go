@@ -130,6 +130,7 @@ func sayCreated(out io.Writer, dir, chainID string) {
 	}
 	if chainID == "" {
 		fmt.Fprintf(out, "Created the data directory %s, which has no chain yet.\n", printable(dir))
+		sayServices(out, dir)
 		return
 	}
 	fmt.Fprintf(out, "Created the data directory %s for chain %s.\n", printable(dir), chainID)

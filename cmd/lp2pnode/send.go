@@ -255,13 +255,16 @@ func brokenRule(err error) *chain.RuleError {
 	return &chain.RuleError{Rule: chain.Rule(p.Rule), Want: p.Want, Got: p.Got}
 }
 
-// explainBalance says how to get units if an error is about the balance.
+// explainBalance says how to get units if an error is about the balance, and where other keys are if the key may not write.
 func (s *sender) explainBalance(ctx context.Context, err error) error {
 	if p := brokenRule(err); p.Rule == chain.RuleBalance {
 		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)
 		if hint := s.keys.rewardsHint(ctx, s.node); hint != "" {
 			err = fmt.Errorf("%w (%s)", err, hint)
 		}
+	}
+	if brokenRule(err).Rule == chain.RuleWriter {
+		return s.keys.withKeysOfServices(err)
 	}
 	return err
 }

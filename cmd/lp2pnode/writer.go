@@ -70,9 +70,9 @@ func (s *sender) chooseAdministrator(all *client.Organisations, name string) (st
 	case len(own) > 1:
 		return "", usagef("you have the administration keys of %s and %s: choose one with --key", own[0].Name, own[1].Name)
 	case len(own) == 0 && s.keyName != "":
-		return "", fmt.Errorf("--key %s is not %s", s.keyName, wanted)
+		return "", s.keys.withKeysOfServices(fmt.Errorf("--key %s is not %s", s.keyName, wanted))
 	case len(own) == 0:
-		return "", fmt.Errorf("no key in %s is %s: run the command where that key is", s.keys.searched(), wanted)
+		return "", s.keys.withKeysOfServices(fmt.Errorf("no key in %s is %s: run the command where that key is", s.keys.searched(), wanted))
 	}
 	s.keyName = string(own[0].Administrator)
 	return own[0].Name, nil
@@ -159,7 +159,9 @@ func (s *sender) addWriter(ctx context.Context, all *client.Organisations, arg s
 	if notLocal == nil {
 		q.Key = local.Address
 	} else if q.Key, err = chain.ParseAddress(arg); err != nil {
-		if q, err = s.readRequest(arg, "the name of one of your keys, "); err != nil {
+		if q, err = s.readRequest(arg, "the name of one of your keys, "); err != nil && isMissingKey(notLocal) {
+			return s.keys.withKeysOfServices(err)
+		} else if err != nil {
 			return err
 		}
 	}
