@@ -94,6 +94,7 @@ func checkDebContents(t *testing.T, deb string) {
 			only(t, filepath.Join(root, dir), filepath.Base(file))
 		}
 	}
+	output(t, filepath.Join(root, "usr/bin/lp2pnode-backup"), "--help")
 	for _, page := range []string{"lp2pnode", "lp2pnode-record", "lp2pnode-key-new"} {
 		only(t, root, "usr/share/man/man1/"+page+".1.gz")
 	}

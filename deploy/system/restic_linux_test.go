@@ -6,50 +6,132 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// nightlyScripts returns the manual's scripts for a nightly backup and for its restore.
-func nightlyScripts(t *testing.T) (backup, restore string) {
-	page, err := os.ReadFile("../../docs/backups.md")
-	blocks := regexp.MustCompile("(?ms)^```bash\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)
-	if err != nil || len(blocks) != 2 {
-		t.Fatalf("want two scripts in the manual, got %d: %v", len(blocks), err)
+// staleLock leaves the exclusive lock of a restic that was killed. It writes to a full pipe, so it cannot end before.
+const staleLock = `
+mkfifo pipe; exec 3<>pipe; rm pipe
+dd if=/dev/zero of=/dev/fd/3 bs=1 oflag=nonblock 2>/dev/null || true
+restic forget --keep-last 1000 >&3 &
+until ls repository/locks | grep -qxE '[0-9a-f]{64}'; do kill -0 $!; sleep 0.02; done
+kill -9 $!; wait $! || true
+restic snapshots 2>&1 | grep 'already locked'`
+
+func TestNightlyJobSavesEachServiceAndTouchesOnlyItsOwnSnapshots(t *testing.T) {
+	m := newBackupMachine(t)
+	m.fail("lp2pnode-backup save", "no service of this machine has a chain")
+	union, next := m.startService("lp2pnode", "union"), m.startService("lp2pnode@next", "next")
+	const stored = "lp2pnode_backup_timestamp_seconds"
+	if got := union.metric(stored); got != 0 {
+		t.Errorf("want 0 before the first night, got %v", got)
 	}
-	return blocks[0][1], blocks[1][1]
+	m.fail("RESTIC_PASSWORD=wrong lp2pnode-backup save", "there is no backup of lp2pnode lp2pnode@next")
+	if union.metric(stored) != 1 || union.metric("lp2pnode_store_snapshot_timestamp_seconds") == 0 {
+		t.Errorf("a snapshot that was not stored has set the time %v", union.metric(stored))
+	}
+
+	m.succeed(`mkdir documents
+		for hour in 09 12; do
+			restic backup --time "2026-01-01 $hour:00:00" documents
+			restic backup --time "2026-01-01 $hour:00:00" --host other --tag lp2pnode-backup documents
+		done`)
+	others := m.snapshots("")
+	m.succeed(staleLock, "locked")
+	m.succeed("mkdir var/lib/lp2pnode@{broken,retired} var/lib/lp2pnode-serve; touch enabled-lp2pnode@broken unmounted-lp2pnode@next")
+	m.fail("lp2pnode-backup save", "there is no backup of lp2pnode@broken lp2pnode@next:")
+	if union.metric(stored) <= 1 || next.metric(stored) != 1 {
+		t.Errorf("want a time only for the service that has its disk, got %v and %v", union.metric(stored), next.metric(stored))
+	}
+
+	m.succeed("rm enabled-* unmounted-*; mkdir -p etc/default; touch etc/default/lp2pnode@next")
+	next.Stop()
+	m.succeed("lp2pnode-backup save; lp2pnode-backup save", "Stored: lp2pnode lp2pnode@next")
+	if all := m.snapshots(""); len(others) != 4 || slices.ContainsFunc(others, func(id string) bool { return !slices.Contains(all, id) }) {
+		t.Errorf("want the snapshots %q kept, got %q", others, all)
+	}
+	// Newer versions of restic also keep the oldest one, and a day may end meanwhile.
+	if own := m.snapshots("--tag service=lp2pnode,chain=union"); len(own) == 0 || len(own) > 2 && time.Now().Hour() > 0 {
+		t.Errorf("want fewer than the three backups of this day, got %q", own)
+	}
+	files := m.succeed("restic ls latest --tag service=lp2pnode@next", "/snapshot/genesis.json", "/etc/default/lp2pnode@next")
+	for _, secret := range []string{"node.key", "votes.jsonl", "token"} {
+		if strings.Contains(files, secret) {
+			t.Errorf("the backup has %s:\n%s", secret, files)
+		}
+	}
+	if list := m.succeed("lp2pnode-backup list", "chain=union", "chain=next"); strings.Contains(list, "documents") {
+		t.Errorf("the list has other backups:\n%s", list)
+	}
+
+	m.succeed("mv var/lib/lp2pnode@next elsewhere; echo $PWD/elsewhere >working-directory")
+	m.succeed("lp2pnode-backup save", "Stored: lp2pnode "+m.path("elsewhere"))
 }
 
-func TestBackupUnitRunsTheCommandsOfTheManual(t *testing.T) {
-	backup, _ := nightlyScripts(t)
-	unit, err := os.ReadFile("../lp2pnode-backup.service")
-	if err != nil {
-		t.Fatal(err)
+func TestRestoreStopsNothingUntilItHasCheckedTheBackup(t *testing.T) {
+	m := newBackupMachine(t)
+	union := m.startService("lp2pnode", "union")
+	m.startService("lp2pnode@next", "next")
+	m.fail("lp2pnode-backup restore lp2pnode", "has no backup")
+	// This is what the unit of earlier releases has stored, once whole and once with a damaged file.
+	m.succeed(`cd var/lib/lp2pnode
+		lp2pnode backup snapshot --snapshot --data-dir .
+		lp2pnode key new clerk --no-passphrase --data-dir .
+		restic backup snapshot keys
+		echo damage >>$(ls snapshot/chain/MANIFEST-* | head -n 1)
+		restic backup snapshot
+		rm -r snapshot keys
+		restic backup genesis.json`)
+	untagged := m.snapshots("")
+	m.succeed("lp2pnode-backup save; lp2pnode-backup list", untagged[0], untagged[1])
+	m.succeed(staleLock, "locked")
+
+	for command, want := range map[string]string{
+		"RESTIC_REPOSITORY=/none lp2pnode-backup restore lp2pnode":                          "/none",
+		"lp2pnode-backup restore lp2pnode 0123abcd":                                         "nothing was changed",
+		"lp2pnode-backup restore lp2pnode " + untagged[1]:                                   "the backup is damaged, and nothing was changed",
+		"lp2pnode-backup restore lp2pnode " + untagged[2]:                                   "cannot read a node's backup",
+		"lp2pnode-backup restore lp2pnode " + m.snapshots("--tag service=lp2pnode@next")[0]: "names another chain",
+		"lp2pnode-backup restore ../lp2pnode":                                               "want the service",
+		"touch unmounted-lp2pnode; trap 'rm unm*' EXIT; lp2pnode-backup restore lp2pnode":   "is not mounted",
+	} {
+		m.fail(command, want)
+		m.wantCalls("")
+		m.succeed("cd var/lib/lp2pnode; test -d chain; test ! -e incoming")
 	}
-	var commands []string
-	for _, line := range regexp.MustCompile(`(?m)^ExecStart(?:Pre)?=(?:/bin/sh -c ')?(.*?)'?\r?$`).FindAllStringSubmatch(string(unit), -1) {
-		commands = append(commands, strings.ReplaceAll(line[1], "$$", "$"))
-	}
-	if got := strings.Join(commands, "\n"); len(commands) < 4 || !strings.HasSuffix(backup, "EXIT\n"+got+"\n") {
-		t.Errorf("the unit runs\n%s\nbut the manual has\n%s", got, backup)
-	}
+	union.status()
+
+	m.succeed("lp2pnode-backup restore lp2pnode "+untagged[0], "lp2pnode is restored", "needs --bootstrap")
+	m.wantCalls("stop lp2pnode,start lp2pnode")
+	m.succeed("cd var/lib/lp2pnode; ls chain.old-*/MANIFEST-* keys/clerk.json; lp2pnode chain verify --data-dir .")
+
+	// The disk is lost, and the service starts on a new one with a new key. Its backup must not pass for the latest.
+	m.succeed("mv var/lib/lp2pnode lost")
+	anew := newProcess(t, "anew", m.path("var/lib/lp2pnode"), "--genesis", m.path("union.json"), "--mine=false")
+	anew.run()
+	own := m.snapshots("--tag service=lp2pnode")[0]
+	m.succeed("lp2pnode-backup save")
+	m.fail("lp2pnode-backup restore lp2pnode", "several chains or node keys")
+	m.succeed("lp2pnode-backup restore lp2pnode "+own, "It is stopped, because it lacks the key")
+	m.wantCalls("stop lp2pnode")
+
+	// A fresh installation has started the built-in chain.
+	m.succeed("systemctl stop lp2pnode@next; rm -r calls var/lib/lp2pnode@next")
+	newProcess(t, "trial", m.path("var/lib/lp2pnode@next"), "--mine=false").run()
+	m.succeed("lp2pnode-backup restore lp2pnode@next", "systemctl enable --now lp2pnode@next")
+	m.succeed("cd var/lib/lp2pnode@next; grep -q next genesis.json; grep -q lan trial.old/genesis.json; ls chain.old-*/MANIFEST-*")
 }
 
-// TestValidatorIsRestoredFromRestic runs the manual's scripts on one of four validators, for three nights with records
+// TestValidatorIsRestoredFromRestic runs the nightly job on one of four validators, for three nights with records
 // and a repair in between. Then its disk is lost.
 func TestValidatorIsRestoredFromRestic(t *testing.T) {
-	tier.Need(t, tier.Processes)
-	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("restic is missing: apt-get install restic")
-	}
-	t.Parallel()
+	m := newBackupMachine(t)
 	old := builtRelease(t, "c6288a6")
 	c := consortiumOf(t, "lp2pnode", 0)
 	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 50, records: 20, every: time.Minute})
@@ -60,22 +142,8 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 		p.run()
 		nodes = append(nodes, p)
 	}
-	north, work := nodes[0], t.TempDir()
-	shell := func(script string) (string, error) {
-		script = strings.NewReplacer("/var/lib/lp2pnode", north.Dir, "/etc/", work+"/etc/", "systemctl", ": systemctl").Replace(script)
-		cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
-		cmd.Env = append(os.Environ(), "RESTIC_REPOSITORY="+work+"/repository", "RESTIC_PASSWORD=secret", "RESTIC_CACHE_DIR="+work+"/cache")
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-	succeed := func(script string) string {
-		t.Helper()
-		out, err := shell(script)
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", script, err, out)
-		}
-		return out
-	}
+	north := nodes[0]
+	m.succeed("ln -s " + north.Dir + " var/lib/lp2pnode")
 	var texts []string
 	record := func(running ...*process) {
 		t.Helper()
@@ -91,32 +159,26 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 			p.requireFinalOnce(texts)
 		}
 	}
-	backup, restore := nightlyScripts(t)
-	succeed("restic init")
+	const backup = "lp2pnode-backup save"
 	for range 2 {
 		record(nodes...)
-		if out := succeed(backup); !strings.Contains(out, "no backup yet") {
-			t.Errorf("the snapshot does not say what it is:\n%s", out)
-		}
+		m.succeed(backup)
 	}
+	m.succeed("cd var/lib/lp2pnode; lp2pnode backup snapshot --snapshot --data-dir .", "no backup yet")
 
 	table := spoilLargestTable(t, north.Dir)
-	if out, err := shell(backup); err == nil || !strings.Contains(out, filepath.Base(table)) {
-		t.Fatalf("want a failure that names %s, got %v:\n%s", table, err, out)
-	}
+	m.fail(backup, filepath.Base(table))
 	north.await("the repair", func() bool { return north.metric("lp2pnode_store_damage_repaired_total") > 0 })
 	record(nodes...)
-	succeed(backup)
+	m.succeed(backup)
 	if _, err := os.Stat(filepath.Join(north.Dir, "snapshot")); !errors.Is(err, os.ErrNotExist) || north.metric("lp2pnode_store_snapshot_timestamp_seconds") == 0 {
 		t.Errorf("want the snapshot removed and its time noted: %v", err)
 	}
 	record(nodes...)
 
 	north.Kill()
-	succeed(fmt.Sprintf("set -e; cd /var/lib/lp2pnode; cp -p node.key %s; rm -rf ./*; cp -p %[1]s/node.key .", work))
-	if out := succeed(restore); !strings.Contains(out, ": moved") {
-		t.Errorf("the restore has not moved the chain:\n%s", out)
-	}
+	m.succeed("cd var/lib/lp2pnode; cp -p node.key $ROOT; rm -rf ./*; cp -p $ROOT/node.key .")
+	m.succeed("lp2pnode-backup restore lp2pnode", "is restored up to block")
 	north.run()
 	north.requireFinalOnce(texts)
 	record(nodes...)
@@ -125,7 +187,7 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 	requireHonest(t, nodes[:3]...)
 	requireNoPenalty(t, nodes[:3]...)
 
-	succeed(fmt.Sprintf("set -e; cd %s; restic restore latest --target incoming; %s restore incoming/snapshot --data-dir old", work, old))
+	m.succeed("restic restore latest --target incoming; " + old + " restore incoming/snapshot --data-dir old")
 }
 
 // spoilLargestTable changes some bytes of a table in a data directory, and returns its path.
