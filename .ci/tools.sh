@@ -74,6 +74,16 @@ tools_for_long_tiers() {
 	need x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64
 	[ "$size" = long ] || need qemu-arm qemu-user
 	witness_tools
+	machine_tools
+}
+
+# machine_tools installs what deploy/testdata/vm.sh needs to build and boot an emulated machine.
+machine_tools() {
+	need qemu-system-x86_64 qemu-system-x86
+	need qemu-img qemu-utils
+	need mmdebstrap
+	need mke2fs e2fsprogs
+	need_package debian-archive-keyring test -e /usr/share/keyrings/debian-archive-keyring.gpg
 }
 
 # witness_tools builds the outside programs that judge our checkpoints.
