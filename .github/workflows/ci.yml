@@ -1,13 +1,12 @@
-# Checks every change, and runs the long tests every night. For a tag such as v0.1.0 it runs the
-# long tests and then publishes the release.
+# Checks every change, and runs the long tests when nightly.yml calls it. For a tag such as v0.1.0
+# it runs the long tests and then publishes the release.
 name: ci
 on:
   push:
     branches: [main]
     tags: ["v*"]
   pull_request:
-  schedule:
-    - cron: "17 2 * * *"
+  workflow_call:
 
 permissions:
   contents: read
