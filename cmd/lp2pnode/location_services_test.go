@@ -22,7 +22,7 @@ func TestMessagesNameTheServiceThatHasWhatRootLacks(t *testing.T) {
 	d := &desk{t: t, dir: t.TempDir()}
 	d.env = []string{"HOME=" + d.dir}
 	d.serveUnion(filepath.Join(t.TempDir(), "node"), admin)
-	flag := "of a service, pass --data-dir '?" + regexp.QuoteMeta(service) + "'?\n"
+	flag := "of a service, pass --data-dir ['\"]?" + regexp.QuoteMeta(service) + "['\"]?\n"
 
 	d.want("key list", exitSuccess, "^there is no key in [^;]*; for the keys "+flag+"$")
 	d.want("record --text one", exitUsage, "there is no key in [^;]*; for the keys "+flag+"$")

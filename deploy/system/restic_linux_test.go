@@ -166,8 +166,11 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 	}
 	m.succeed("cd var/lib/lp2pnode; lp2pnode backup snapshot --snapshot --data-dir .", "no backup yet")
 
+	north.Stop() // or it could repair the damage before the job has begun
 	table := spoilLargestTable(t, north.Dir)
 	m.fail(backup, filepath.Base(table))
+	north.run()
+	m.succeed(backup + " || true") // The snapshot shows the node its damage, unless it has found that already.
 	north.await("the repair", func() bool { return north.metric("lp2pnode_store_damage_repaired_total") > 0 })
 	record(nodes...)
 	m.succeed(backup)
