@@ -200,7 +200,7 @@ type BackupRequest struct {
 	Dir   string `json:"dir" doc:"absolute path of a new or empty directory on the node's machine"`
 	Quick bool   `json:"quick,omitempty" doc:"check only all checksums and the last final block; a node on the copy verifies the rest"`
 
-	Snapshot bool `json:"snapshot,omitempty" doc:"like quick, but make hard links of the tables, for a backup program to read; dir must be on the chain's file system"`
+	Snapshot bool `json:"snapshot,omitempty" doc:"like quick, but make hard links of the tables, for a backup program to read, and add the signing keys and the peers; dir must be on the chain's file system"`
 }
 
 // Backup describes a backup.

@@ -111,6 +111,12 @@ func TestRestoreStopsNothingUntilItHasCheckedTheBackup(t *testing.T) {
 	m.wantCalls("stop lp2pnode,start lp2pnode")
 	m.succeed("cd var/lib/lp2pnode; ls chain.old-*/MANIFEST-* keys/clerk.json; lp2pnode chain verify --data-dir .")
 
+	// One key is lost while the service is stopped on purpose, and a power cut has interrupted an earlier restore.
+	m.succeed("cd var/lib/lp2pnode; mv keys/clerk.json keys/other.json; mv chain chain.old-1; touch chain.restoring")
+	m.succeed("lp2pnode-backup restore lp2pnode "+untagged[0], "systemctl enable --now lp2pnode")
+	m.wantCalls("stop lp2pnode")
+	m.succeed("cd var/lib/lp2pnode; ls keys/clerk.json keys/other.json chain/MANIFEST-*; test ! -e chain.restoring")
+
 	// The disk is lost, and the service starts on a new one with a new key. Its backup must not pass for the latest.
 	m.succeed("mv var/lib/lp2pnode lost")
 	anew := newProcess(t, "anew", m.path("var/lib/lp2pnode"), "--genesis", m.path("union.json"), "--mine=false")
@@ -120,6 +126,11 @@ func TestRestoreStopsNothingUntilItHasCheckedTheBackup(t *testing.T) {
 	m.fail("lp2pnode-backup restore lp2pnode", "several chains or node keys")
 	m.succeed("lp2pnode-backup restore lp2pnode "+own, "It is stopped, because it lacks the key")
 	m.wantCalls("stop lp2pnode")
+
+	// The directory is lost, and systemd's link to it is left.
+	m.succeed("systemctl stop lp2pnode; rm -r calls var/lib/lp2pnode; ln -s private/lp2pnode var/lib/lp2pnode")
+	m.succeed("lp2pnode-backup restore lp2pnode "+own, "lp2pnode is restored")
+	m.succeed("test $(stat -c %Y var/lib/private/lp2pnode/last-backup) = 1")
 
 	// A fresh installation has started the built-in chain.
 	m.succeed("systemctl stop lp2pnode@next; rm -r calls var/lib/lp2pnode@next")

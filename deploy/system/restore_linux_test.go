@@ -36,6 +36,8 @@ func TestRestoredMemberFindsItsPeersOrSaysSo(t *testing.T) {
 
 	east.killCommand()
 	east.says("lp2pnode restore quick --data-dir from-quick", 0, "needs --bootstrap")
+	// A node that has started once on the empty disk has left a book without peers.
+	east.says(`mkdir -m 700 restored && echo '{"peers":[],"version":2}' >restored/peers.json`, 0, "")
 	east.says("lp2pnode restore snapshot --data-dir restored --json", 0, `"needs_bootstrap":false`)
 	east.says("cp -p "+dir+"/node.key restored", 0, "")
 	restored := newProcess(t, "restored", filepath.Join(east.dir, "restored"))

@@ -1,4 +1,4 @@
-package system
+package system_test
 
 import (
 	"fmt"

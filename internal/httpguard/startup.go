@@ -68,7 +68,7 @@ func ServeStartup(ctx context.Context, l net.Listener, cfg StartupConfig) *Start
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	s.cancel = cancel
-	// No service lets a body pause for longer, and each applies its own limit once it has the request.
+	// The body of a held request gets the longest pause that any service allows.
 	server := NewPatientServer(ctx, http.HandlerFunc(s.serveHTTP), WriteSilence, cfg.Logger)
 	limited := LimitConnections(server, &earlyListener{Startup: s, stopped: make(chan struct{})}, cfg.Logger)
 	var running sync.WaitGroup

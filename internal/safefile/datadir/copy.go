@@ -13,9 +13,13 @@ import (
 // PartialSuffix follows the name of a file or directory until it is complete.
 const PartialSuffix = ".partial"
 
-// CopyMissing copies a file or a directory, unless the source is missing or the target exists. Only the owner may read
-// the copy, and a crash leaves it whole or missing. What cannot be opened is left out, and passed to skip.
+// CopyMissing copies a file or a directory, unless the source is missing or the target exists. Into a directory that
+// exists, it copies the entries that this lacks. Only the owner may read a copy, and a crash leaves each one whole or
+// missing. What cannot be opened is left out, and passed to skip.
 func CopyMissing(fs vfs.FS, from, to string, skip func(error)) error {
+	if isOwnDir(fs, from) && isOwnDir(fs, to) {
+		return copyMissingEntries(fs, from, to, skip)
+	}
 	_, errFrom := fs.Stat(from)
 	_, errTo := fs.Stat(to)
 	if errors.Is(errFrom, os.ErrNotExist) || errTo == nil {
@@ -35,6 +39,26 @@ func CopyMissing(fs vfs.FS, from, to string, skip func(error)) error {
 		return err
 	}
 	return SyncDir(fs, fs.PathDir(to))
+}
+
+func copyMissingEntries(fs vfs.FS, from, to string, skip func(error)) error {
+	names, err := fs.List(from)
+	if err != nil {
+		skip(err)
+		return nil
+	}
+	for _, name := range names {
+		if err := CopyMissing(fs, fs.PathJoin(from, name), fs.PathJoin(to, name), skip); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOwnDir reports whether a path is a directory, and not a link to one.
+func isOwnDir(fs vfs.FS, path string) bool {
+	info, err := fs.Stat(path)
+	return err == nil && info.IsDir() && !isLink(fs, path)
 }
 
 func copyTree(fs vfs.FS, from, to string, skip func(error)) error {
