@@ -124,7 +124,12 @@ func TestAGatewayOfAnEndedLedgerIsNotReadyAndIssuesNoTimestamps(t *testing.T) {
 	running.Go(func() { _, _ = io.Copy(io.Discard, banner) })
 	url := regexp.MustCompile(`http://[^/\s]+`).FindString(line)
 
-	health, err := client.New(url).Ready(ctx)
+	var health *client.Health
+	var err error
+	nodetest.Await(t, "the end of the start, which follows the banner", func() bool {
+		health, err = client.New(url).Ready(ctx)
+		return err != nil || !slices.ContainsFunc(health.Checks, func(c client.Check) bool { return c.Name == "start" })
+	})
 	hasCode := func(c client.Check) bool { return !c.OK && c.Code == string(client.CodeLedgerEnded) }
 	if err != nil || health.OK || !slices.ContainsFunc(health.Checks, hasCode) {
 		t.Errorf("want a failed check with the code %s, got %+v, %v", client.CodeLedgerEnded, health, err)
