@@ -246,7 +246,8 @@ func drawLink(rng *rand.Rand) simnet.Bandwidth {
 // TestLifeOnAnyLink lets two to nine machines with random links go through a burst, a change of a link, and a join.
 func TestLifeOnAnyLink(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	for seed := range tier.Size[uint64](3, 200, 1000) {
+	first := tier.Size[uint64](6, 0, 0) // Some of the first lives take half a minute.
+	for seed := first; seed < first+tier.Size[uint64](3, 200, 1000); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { liveOnAnyLink(t, seed) }) })
 	}
 }
