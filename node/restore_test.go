@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -176,13 +177,13 @@ func TestFillingAnEmptyChainSurvivesAFailureAtEachStep(t *testing.T) {
 		mem := vfs.NewMem()
 		backUp(t, mem)
 		succeed(t, mem.MkdirAll("/target/chain", 0o700))
-		moved := 0
+		var moved atomic.Int64
 		failing := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			isMove := op.Kind == errorfs.OpRename && strings.Count(filepath.ToSlash(op.Path), "/") == 4 && !strings.Contains(op.Path, ".partial")
 			if isMove {
-				moved++
+				moved.Add(1)
 			}
-			if moved > step && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			if moved.Load() > int64(step) && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 				return syscall.EIO
 			}
 			return nil
