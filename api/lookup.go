@@ -146,6 +146,9 @@ func (h *handlers) validatorsAndCandidates() (addresses []chain.Address, err err
 	for _, ballot := range register.Ballots {
 		addresses = append(addresses, ballot.Validator)
 	}
+	for address := range register.Validators { // One may have been added in a block that is not final yet.
+		addresses = append(addresses, address)
+	}
 	return addresses, nil
 }
 

@@ -25,11 +25,11 @@ func addOrganisationRoutes(r *routes, h *handlers) {
 }
 
 // organisationRegister returns the register at the tip of a chain with organisations.
-func (h *handlers) organisationRegister() (*chain.Register, error) {
+func (h *handlers) organisationRegister() (registerView, error) {
 	if params := h.node.Rules().Params; params.Organisations == nil {
-		return nil, newProblem(http.StatusNotFound, "chain %s has no organisations, so every key may write: lp2pnode genesis new --organisation creates a chain with them", params.ChainID)
+		return registerView{}, newProblem(http.StatusNotFound, "chain %s has no organisations, so every key may write: lp2pnode genesis new --organisation creates a chain with them", params.ChainID)
 	}
-	return chain.ReadRegister(h.node.Ledger().Store().Account)
+	return h.readRegister(h.node.Ledger().Final())
 }
 
 func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[client.Organisations], error) {
@@ -46,8 +46,8 @@ func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[clie
 	return ok(out), nil
 }
 
-func organisationsOf(register *chain.Register) client.Organisations {
-	out := client.Organisations{Proposals: []client.OrganisationProposal{}}
+func organisationsOf(register registerView) client.Organisations {
+	out := client.Organisations{Proposals: []client.OrganisationProposal{}, Decided: register.onOrganisations}
 	for _, name := range slices.Sorted(maps.Keys(register.Organisations)) {
 		out.Organisations = append(out.Organisations, client.Organisation{Name: name, Administrator: register.Organisations[name]})
 	}

@@ -109,7 +109,8 @@ func New(n *node.Node, cfg Config) *Server {
 	s := newServer(cfg, mux)
 	s.access.protect(n, cfg.Auth)
 	addRoutes(mux, n, s.log, cfg.Predecessors...)
-	s.metrics.MustRegister(warningMetrics{&handlers{node: n, log: s.log}, s.access.reading})
+	h := &handlers{node: n, log: s.log}
+	s.metrics.MustRegister(warningMetrics{h, s.access.reading}, voteMetrics{h})
 	web.Register(mux)
 	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},
 		promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)}))

@@ -12,6 +12,7 @@ import (
 type Organisations struct {
 	Organisations []Organisation         `json:"organisations" doc:"by name, also the removed ones"`
 	Proposals     []OrganisationProposal `json:"proposals" doc:"open votes of validators"`
+	Decided       []Vote                 `json:"decided,omitempty" doc:"changes that have passed in blocks that are not final yet, which organisations has already; the earliest first"`
 
 	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest governance transactions, such as a revocation"`
 	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`

@@ -62,9 +62,10 @@ type approved struct {
 
 // validatorResult is how far the vote on a new validator is.
 type validatorResult struct {
-	Address chain.Address `json:"address"`
-	Decided bool          `json:"decided"`
-	Missing uint64        `json:"missing"` // power
+	Address   chain.Address `json:"address"`
+	Decided   bool          `json:"decided"`
+	DecidedAt uint64        `json:"decided_at,omitempty"` // the block with the deciding vote, while it is not final
+	Missing   uint64        `json:"missing"`              // power
 }
 
 // run votes on the organisation first, because a change of the validators ends all open votes.
@@ -95,7 +96,7 @@ func (a *approval) checkApplicant(ctx context.Context) (err error) {
 	if a.validators, err = a.node.Validators(ctx); err != nil {
 		return err
 	}
-	onNode := a.asValidator && !ballot.IsValidator(a.validators, a.line.Node)
+	onNode := a.asValidator && !ballot.IsValidator(a.validators.AtTip(), a.line.Node)
 	if a.isDecided() && !onNode {
 		return nil
 	}
@@ -110,7 +111,7 @@ func (a *approval) checkApplicant(ctx context.Context) (err error) {
 
 func (a *approval) voteOnNode(ctx context.Context) (_ *validatorResult, text string, err error) {
 	b := chain.Ballot{Validator: a.line.Node, Power: 1}
-	if !ballot.IsValidator(a.validators, b.Validator) {
+	if !ballot.IsValidator(a.validators.AtTip(), b.Validator) {
 		var done bool
 		if _, done, err = a.ensureOrder(ctx, chain.ProposeOrder(b.Validator, b.Power)); err == nil && !done {
 			err = errors.New("no block has it yet: repeat the command")
@@ -125,9 +126,12 @@ func (a *approval) voteOnNode(ctx context.Context) (_ *validatorResult, text str
 	}
 	result, t := &validatorResult{Address: b.Validator}, job.Count(b, a.validators, nil)
 	switch {
-	case ballot.IsValidator(a.validators, b.Validator):
+	case t.DecidedAt > 0:
+		result.DecidedAt = t.DecidedAt
+		text = decidedText(fmt.Sprintf("make the node of %s a validator", a.line.Organisation), t.DecidedAt) + "\n"
+	case ballot.IsValidator(a.validators, b.Validator) && ballot.IsValidator(a.validators.AtTip(), b.Validator):
 		result.Decided, text = true, fmt.Sprintf("The node of %s is a validator.\n", a.line.Organisation)
-	case t.Power == 0: // the votes are gone with the block that decided, which is not final yet
+	case t.Power == 0: // another change has discarded the votes, or an earlier release hides the deciding one
 		text = "The validators have just changed. lp2pnode validator list shows whether the new node is among them.\n"
 	default:
 		result.Missing, text = t.Needed-min(t.Needed, t.Power), fmt.Sprintf("You vote to make its node %s a validator: %s.\n", b.Validator, t)

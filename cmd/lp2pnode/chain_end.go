@@ -87,7 +87,7 @@ func (s *sender) voteToEnd(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if !ballot.HasEnded(before) && !ballot.HasCast(before, s.key.Address(), b) {
+	if !ballot.HasEnded(before.AtTip()) && !ballot.HasCast(before, s.key.Address(), b) {
 		if err := s.castEnd(ctx, status.ChainID, before, b); err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (c *cli) confirmEnd(ctx context.Context, name string) error {
 
 // showEndVote says how far the vote is, or names the last block if it has passed.
 func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
-	v, err := ballot.AwaitCount(ctx, s.node, s.key.Address(), b)
+	v, err := s.awaitEndCount(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -152,6 +152,23 @@ func (s *sender) showEndVote(ctx context.Context, b chain.Ballot) error {
 	const text = "You have voted to end %s: %s.\n" +
 		"The ledger works as before until enough validators have voted. To take your vote back, type:\n\n    %s\n"
 	return s.keys.showf(endVote{Power: tally.Power, Needed: tally.Needed}, text, status.ChainID, tally, s.withdrawCommand(status))
+}
+
+// awaitEndCount is ballot.AwaitCount, but says what it waits for if the deciding vote takes long to become final.
+func (s *sender) awaitEndCount(ctx context.Context, b chain.Ballot) (*client.Validators, error) {
+	brief, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	v, err := ballot.AwaitCount(brief, s.node, s.key.Address(), b)
+	if err == nil || brief.Err() == nil {
+		return v, err
+	}
+	if v, err = s.node.Validators(ctx); err != nil {
+		return nil, err
+	}
+	for _, vote := range v.Decided {
+		fmt.Fprintln(s.keys.err, printable(decidedText(vote.Goal, vote.DecidedAt)), "Waiting until enough validators are online.")
+	}
+	return ballot.AwaitCount(ctx, s.node, s.key.Address(), b)
 }
 
 // withdrawCommand always names the node, because the successor may be the user's default by the time that it is needed.

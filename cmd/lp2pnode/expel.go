@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 )
 
@@ -226,7 +227,7 @@ func (e *expulsion) voteOnValidator(ctx context.Context) error {
 	if err := e.refresh(ctx); err != nil { // the others may have decided meanwhile
 		return err
 	}
-	if e.group.IsValidator(b.Validator) && !slices.Contains(e.group.Validators.Proposals, client.Proposal{Voter: e.self, Ballot: b}) {
+	if ballot.IsValidator(e.group.Validators.AtTip(), b.Validator) && !slices.Contains(e.group.Validators.Proposals, client.Proposal{Voter: e.self, Ballot: b}) {
 		_, done, err := e.ensureOrder(ctx, chain.ProposeOrder(b.Validator, 0))
 		if err == nil && !done {
 			err = errors.New("no block has your vote on the validator yet: repeat the command")
@@ -240,11 +241,13 @@ func (e *expulsion) voteOnValidator(ctx context.Context) error {
 		}
 	}
 	t := job.Count(b, e.group.Validators, nil)
-	e.result.Validator = &validatorResult{Address: b.Validator, Decided: t.Decided}
+	e.result.Validator = &validatorResult{Address: b.Validator, Decided: t.Decided, DecidedAt: t.DecidedAt}
 	switch {
+	case t.DecidedAt > 0:
+		e.sayf("%s", decidedText("remove the validator "+label, t.DecidedAt))
 	case t.Decided:
 		e.sayf("%s is no longer a validator.", label)
-	case t.Power == 0: // the votes are gone with the block that decided, which is not final yet
+	case t.Power == 0: // another change has discarded the votes, or an earlier release hides the deciding one
 		e.sayf("The validators have just changed. lp2pnode validator list shows whether %s is among them.", label)
 	default:
 		e.result.Validator.Missing = t.Needed - min(t.Needed, t.Power)

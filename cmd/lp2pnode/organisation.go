@@ -119,6 +119,9 @@ func printOrganisations(out *printer, r organisationReport) {
 	for _, o := range r.Organisations.Organisations {
 		out.row(o.Name, cmp.Or(o.Administrator, "removed"))
 	}
+	for _, vote := range r.Decided {
+		out.printf("\n%s\n", decidedText(vote.Goal, vote.DecidedAt))
+	}
 	for _, t := range r.Votes {
 		out.printf("\nOpen vote to %s.\n", t.text)
 	}
@@ -272,7 +275,7 @@ func (v *vote) check(ctx context.Context) error {
 			return err
 		}
 	}
-	if !ballot.IsValidator(v.validators, v.key.Address()) {
+	if !ballot.IsValidator(v.validators.AtTip(), v.key.Address()) {
 		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
 	}
 	return nil
@@ -292,14 +295,16 @@ func checkCandidate(key *client.Account, name string) error {
 // voteResult is the JSON of a vote on an organisation.
 type voteResult struct {
 	tally
-	Decided bool  `json:"decided"`
-	Order   *sent `json:"order,omitempty"` // absent if none was needed
+	Decided   bool   `json:"decided"`
+	DecidedAt uint64 `json:"decided_at,omitempty"` // the block with the deciding vote, while it is not final
+	Order     *sent  `json:"order,omitempty"`      // absent if none was needed
 }
 
 // result says how far the vote is after cast.
 func (v *vote) result() (voteResult, string) {
 	b := v.ballot
-	answer := voteResult{tally{Organisation: b.Organisation, Administrator: b.Administrator}, v.isDecided(), v.order}
+	t := job.Count(b, v.validators, v.all)
+	answer := voteResult{tally{Organisation: b.Organisation, Administrator: b.Administrator}, t.Decided, t.DecidedAt, v.order}
 	if answer.Decided {
 		begin, result := "The vote has taken effect", fmt.Sprintf("%s is an organisation with the administration key %s", b.Organisation, b.Administrator)
 		if b.Administrator == "" {
@@ -307,6 +312,9 @@ func (v *vote) result() (voteResult, string) {
 		}
 		if v.order == nil {
 			begin = "The validators have decided already, so your vote is not needed"
+		}
+		if t.DecidedAt > 0 {
+			result += fmt.Sprintf(".\nBlock %d with the deciding vote is not final yet", t.DecidedAt)
 		}
 		if v.replaces {
 			return answer, fmt.Sprintf("%s: %s.\nThe old key is retired, and the writers stay. If it was compromised, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)

@@ -28,12 +28,15 @@ func (s *sender) beginOrder(ctx context.Context, cmd *cobra.Command) (*client.Or
 	return s.node.Organisations(ctx)
 }
 
-// runOrder sends a transaction to the register. If that could stop finality, it warns first.
+// runOrder sends a transaction to the register. It warns first if that could stop finality, or leaves a bond without a seat.
 func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result, error) {
 	if t.To = chain.RegisterAddress; s.library == nil {
 		if err := s.prepare(ctx, &t); err != nil {
 			return nil, err
 		}
+	}
+	if err := s.confirmSeat(ctx, t); err != nil {
+		return nil, err
 	}
 	result, err := job.Order(ctx, s.node, jobSender{s}, t, func(warning *job.Error) error {
 		hint := ""
@@ -46,6 +49,16 @@ func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result
 		err = nil // conclude adds advice to it
 	}
 	return result, err
+}
+
+// confirmSeat warns if an order leaves its sender with a bond but without a seat. On a terminal, it asks.
+func (s *sender) confirmSeat(ctx context.Context, t chain.Transaction) error {
+	t.From = s.key.Address()
+	warning, err := job.CheckSeat(ctx, s.node, s.rules, t)
+	if warning == nil {
+		return err
+	}
+	return s.keys.warnAndAsk(ctx, warning.Error(), "Send it anyway?")
 }
 
 // sendOrder is like send, for an order.

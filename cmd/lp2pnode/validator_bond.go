@@ -8,11 +8,14 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
+const aboutSeat = ` It does the same if your bond would be too small to make you a
+validator.`
+
 func newValidatorBond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "bond AMOUNT",
 		Short:   "Add coins to your bond on a proof-of-stake chain.",
-		Long:    "Add coins to your bond on a proof-of-stake chain. They count towards your voting power from the next epoch." + aboutQuorum,
+		Long:    "Add coins to your bond on a proof-of-stake chain. They count towards your voting power from the next epoch." + aboutQuorum + aboutSeat,
 		Example: "  lp2pnode validator bond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Amount: units} })
 }
@@ -21,7 +24,7 @@ func newValidatorUnbond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "unbond AMOUNT",
 		Short:   "Withdraw coins from your bond on a proof-of-stake chain.",
-		Long:    "Withdraw coins from your bond on a proof-of-stake chain. They are paid out after the delay that the chain sets in unbonding_blocks." + aboutQuorum,
+		Long:    "Withdraw coins from your bond on a proof-of-stake chain. They are paid out after the delay that the chain sets in unbonding_blocks." + aboutQuorum + aboutSeat,
 		Example: "  lp2pnode validator unbond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
 }

@@ -27,7 +27,8 @@ func newValidatorWithdraw(c *cli) *cobra.Command {
 		Short: "Take back your open votes on validators and organisations.",
 		Long: `Take back your open votes on validators and organisations, and cancel the removals that lp2pnode expel
 has scheduled on your node. With NAME, which is an organisation or the address of a node, the command
-takes back only what concerns it. A vote that has already taken effect cannot be withdrawn.
+takes back only what concerns it. Once the deciding vote is in a block, it is too late, even if that
+block is not final yet, and the command fails.
 
 The command replaces each vote with a placeholder that no other validator casts, and waits until a
 block has it. Earlier releases list that placeholder as a proposal, which nobody should second.`,
@@ -60,28 +61,65 @@ func (s *sender) withdrawVotes(ctx context.Context, name string) error {
 	if err := s.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
 		return err
 	}
-	if err := s.awaitPendingVotes(ctx); err != nil {
-		return err
-	}
+	pending := s.awaitPendingVotes(ctx)
 	g, err := departure.Read(ctx, s.node, s.rules.Params)
 	if err != nil {
 		return err
 	}
 	voter := s.key.Address()
+	late := g.Late(voter, subject)
+	if pending != nil {
+		return cmp.Or(tooLate(late), pending)
+	}
 	intent := g.IntentOf(voter)
 	if open := intent.Goals(g.Validators, g.Organisations); subject != "" {
 		intent = g.About(intent, subject)
-		if len(open) > 0 && intent.Votes == (ballot.Votes{}) && len(intent.Removals) == 0 {
+		isEmpty := intent.Votes == ballot.Votes{} && len(intent.Removals) == 0
+		if isEmpty && len(open) > 0 && len(late) == 0 {
 			return fmt.Errorf("you have no open vote on %s, only to %s: leave out the name to withdraw all your votes", subject, strings.Join(open, ", and to "))
 		}
 	}
+	for _, vote := range late { // What is scheduled with a decided vote has to follow it.
+		due := g.ScheduledWith(ballot.VotesOf(vote))
+		intent.Removals = slices.DeleteFunc(intent.Removals, func(id chain.Address) bool { return slices.Contains(due, id) })
+	}
+	if len(late) > 0 && intent.Votes != (ballot.Votes{}) { // The placeholders wait for the same final block.
+		fmt.Fprintln(s.keys.err, "warning:", printable(tooLate(late).Error()))
+	}
 	if err := s.castPlaceholders(ctx, intent.Votes); err != nil {
-		return err
+		return cmp.Or(s.checkOvertaken(ctx, g, intent), err)
 	}
 	if err := g.Cancel(ctx, s.node, chain.Address(status.PeerID), intent.Removals); err != nil {
 		return err
 	}
-	return s.showWithdrawal(ctx, g, intent)
+	if err := s.checkOvertaken(ctx, g, intent); err != nil {
+		return err
+	}
+	return s.showWithdrawal(ctx, g, intent, late)
+}
+
+// tooLate returns the error for votes that have passed in blocks that are not final yet, or nil if there are none.
+func tooLate(votes []client.Vote) error {
+	if len(votes) == 0 {
+		return nil
+	}
+	var details []string
+	for _, vote := range votes {
+		details = append(details, vote.Detail)
+	}
+	return fmt.Errorf("the withdrawal came too late: %s; it becomes final as soon as enough validators are online", strings.Join(details, "; "))
+}
+
+// checkOvertaken fails if the other validators have decided a vote while the command was withdrawing it.
+func (s *sender) checkOvertaken(ctx context.Context, before departure.Group, intent departure.Intent) error {
+	now, err := departure.Read(ctx, s.node, s.rules.Params)
+	if err != nil {
+		return err
+	}
+	if late := intent.Decided(now.Validators, now.Organisations).Goals(before.Validators, before.Organisations); len(late) > 0 {
+		return fmt.Errorf("the withdrawal came too late, because the validators have just decided to %s; lp2pnode doctor shows what is left to do", strings.Join(late, ", and to "))
+	}
+	return nil
 }
 
 // parseVoteSubject returns an address, the name of an organisation, or "".
@@ -131,15 +169,8 @@ func (s *sender) castPlaceholders(ctx context.Context, votes ballot.Votes) error
 	return nil
 }
 
-// showWithdrawal prints the result, or fails if the other validators have decided a vote meanwhile.
-func (s *sender) showWithdrawal(ctx context.Context, before departure.Group, intent departure.Intent) error {
-	now, err := departure.Read(ctx, s.node, s.rules.Params)
-	if err != nil {
-		return err
-	}
-	if late := intent.Decided(now.Validators, now.Organisations).Goals(before.Validators, before.Organisations); len(late) > 0 {
-		return fmt.Errorf("the withdrawal came too late, because the validators have just decided to %s; lp2pnode doctor shows what is left to do", strings.Join(late, ", and to "))
-	}
+// showWithdrawal prints what was withdrawn, and then fails if it was too late for other votes.
+func (s *sender) showWithdrawal(ctx context.Context, before departure.Group, intent departure.Intent, late []client.Vote) error {
 	var text strings.Builder
 	for _, goal := range intent.Goals(before.Validators, before.Organisations) {
 		fmt.Fprintf(&text, "You have withdrawn your vote to %s.\n", goal)
@@ -147,10 +178,21 @@ func (s *sender) showWithdrawal(ctx context.Context, before departure.Group, int
 	for _, id := range intent.Removals {
 		fmt.Fprintf(&text, "The removal of %s is no longer scheduled on this node.\n", before.Label(id))
 	}
+	if len(late) > 0 {
+		for line := range strings.Lines(text.String()) {
+			fmt.Fprintln(s.keys.err, printable(strings.TrimSuffix(line, "\n")))
+		}
+		return tooLate(late)
+	}
 	result := withdrawnVotes{intent.Organisation, intent.Validator, append([]chain.Address{}, intent.Removals...)}
 	if text.Len() == 0 {
 		fmt.Fprintf(&text, "You have no open vote on the ledger %s, so there is nothing to withdraw%s.\n",
 			s.rules.Params.ChainID, s.keys.env.adviseOnPredecessors(ctx, s.node))
+	}
+	for _, vote := range ballot.Decided(before.Validators, before.Organisations) {
+		if intent.Votes == (ballot.Votes{}) { // Otherwise the command has waited for a later block.
+			fmt.Fprintln(&text, decidedText(vote.Goal, vote.DecidedAt))
+		}
 	}
 	return s.keys.showLines(result, text.String())
 }

@@ -12,6 +12,26 @@ import (
 // oldVoteTime is how long a vote may be open before its voter has probably forgotten it.
 const oldVoteTime = 7 * 24 * time.Hour
 
+// checkVotes names the votes of the running node's status. They are no problem, because its operator may disagree,
+// except for a vote to end the ledger.
+func (c *checker) checkVotes(context.Context) (results []Result) {
+	if c.status == nil {
+		return nil
+	}
+	for _, vote := range ballot.InStatus(c.status) {
+		switch {
+		case vote.Waiting:
+			results = append(results, ok("%s; %s", vote.Detail, vote.Fix))
+		case vote.Kind != ballot.KindEnd:
+			results = append(results, ok("%s", vote.Detail))
+		case vote.DecidedAt > 0: // checkVotesToEnd has the open ones.
+			const fix = "expect the ledger to end as soon as enough validators are online, because no vote for that can be withdrawn any more"
+			results = append(results, problem(fix, "%s", vote.Detail))
+		}
+	}
+	return results
+}
+
 // checkOldVotes names the votes that the running node cast more than a week ago, and that are still
 // open. They are no problem, because its operator may stand by them.
 func (c *checker) checkOldVotes(ctx context.Context) (results []Result) {

@@ -43,6 +43,7 @@ const (
 const (
 	CodeNoQuorum Code = "no_quorum" // warning: too few validators would be online for a final block
 	CodeLastBond Code = "last_bond" // warning: no bond would be left that can make a validator
+	CodeNoSeat   Code = "no_seat"   // warning: the sender would keep coins bonded without being a validator
 )
 
 // Error is a failure or a warning that a job has found itself. The errors of the node and of the

@@ -14,7 +14,8 @@ import (
 // with a function such as chain.ProposeOrder, or its Amount for a bond. node must be the node of s.
 //
 // If the order could stop finality, Order first calls confirm, and sends nothing if that returns an
-// error. If confirm is nil, the warning is the error.
+// error. If confirm is nil, the warning is the error. The warning of [CheckSeat] stops no order, and is
+// only set in the Result.
 //
 // You can repeat a vote or a change of a writer. If the node refuses it because its effect is there
 // already, that is no error, and the Result has Done, but no transaction. If something may have been
@@ -35,6 +36,11 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	}
 	if err != nil {
 		return nil, err
+	}
+	if warning == nil {
+		if warning, err = CheckSeat(ctx, node, rules, t); err != nil {
+			return nil, err
+		}
 	}
 	result, err := sendUntilVoid(ctx, s, t)
 	if result == nil {

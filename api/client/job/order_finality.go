@@ -18,7 +18,7 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	if err != nil {
 		return nil, err
 	}
-	before, after := powers(v), powers(v)
+	before, after := powers(v.AtTip()), powers(v.AtTip())
 	if !stake {
 		after[o.Validator] = o.Power
 	} else if before, after, err = o.elect(ctx, node, v, rules.Params.MinBond); err != nil {
@@ -51,9 +51,20 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 // elect returns the validators that the next epoch would have without the order, and with it. The
 // orders in the pool count, because they come first.
 func (o order) elect(ctx context.Context, node *client.Client, v *client.Validators, minBond uint64) (before, after chain.Validators, err error) {
-	pool, err := node.Pool(ctx, maxPoolPage, 0)
+	register, err := bondsAfterPool(ctx, node, v)
 	if err != nil {
 		return nil, nil, err
+	}
+	before = register.Elect(minBond)
+	o.changeBond(register.Bonds)
+	return before, register.Elect(minBond), nil
+}
+
+// bondsAfterPool returns the validators and the bonds that the register has once the waiting orders are in a block.
+func bondsAfterPool(ctx context.Context, node *client.Client, v *client.Validators) (*chain.Register, error) {
+	pool, err := node.Pool(ctx, maxPoolPage, 0)
+	if err != nil {
+		return nil, err
 	}
 	register := &chain.Register{Validators: powers(v), Bonds: map[chain.Address]uint64{}}
 	for _, b := range v.Bonds {
@@ -64,9 +75,7 @@ func (o order) elect(ctx context.Context, node *client.Client, v *client.Validat
 			parseOrder(e.Transaction.Transaction).changeBond(register.Bonds)
 		}
 	}
-	before = register.Elect(minBond)
-	o.changeBond(register.Bonds)
-	return before, register.Elect(minBond), nil
+	return register, nil
 }
 
 func (o order) changeBond(bonds map[chain.Address]uint64) {

@@ -16,6 +16,10 @@ type Tally struct {
 	Needed  uint64             // the power with which it takes effect
 	Voters  []client.Validator // empty if the node does not name them
 	Decided bool               // what the vote asks for is the case, so the chain keeps no votes for it
+
+	// DecidedAt is the height of the block in which the vote has passed, while that block is not final. Otherwise it is 0.
+	// Until then, Decided is true for an organisation, which changes at the tip, but not for a validator.
+	DecidedAt uint64
 }
 
 // Count counts the open votes on a validator, on an organisation, or on the owner of a group. For an
@@ -28,7 +32,13 @@ func Count[B chain.Ballot | chain.OrganisationBallot | client.Nominee](ballot B,
 	case client.Nominee:
 		return Tally{Power: b.Power, Needed: b.Needed}
 	case chain.Ballot:
-		t.Decided = powers(v)[b.Validator] == b.Power
+		holdsAtTip := powers(v.AtTip())[b.Validator] == b.Power
+		t.Decided = holdsAtTip && powers(v)[b.Validator] == b.Power
+		for _, vote := range v.Decided {
+			if holdsAtTip && vote.Validator == b.Validator {
+				t.DecidedAt = vote.DecidedAt
+			}
+		}
 		for _, p := range v.Proposals {
 			if p.Ballot == b {
 				voters = append(voters, p.Voter)
@@ -36,14 +46,20 @@ func Count[B chain.Ballot | chain.OrganisationBallot | client.Nominee](ballot B,
 		}
 	case chain.OrganisationBallot:
 		t.Decided = slices.Contains(all.Organisations, client.Organisation{Name: b.Organisation, Administrator: b.Administrator})
+		for _, vote := range all.Decided {
+			if t.Decided && vote.Organisation == b.Organisation {
+				t.DecidedAt = vote.DecidedAt
+			}
+		}
 		for _, p := range all.Proposals {
 			if p.Organisation == b.Organisation && p.Administrator == b.Administrator {
 				voters = append(voters, p.Voter)
 			}
 		}
 	}
-	t.Needed = chain.Quorum(v.Total())
-	for _, one := range v.Validators {
+	tip := v.AtTip()
+	t.Needed = chain.Quorum(tip.Total())
+	for _, one := range tip.Validators {
 		if slices.Contains(voters, one.Address) {
 			t.Power, t.Voters = t.Power+one.Power, append(t.Voters, one)
 		}
@@ -53,6 +69,9 @@ func Count[B chain.Ballot | chain.OrganisationBallot | client.Nominee](ballot B,
 
 // String returns a text such as "2 of 3 needed votes, from north, east; 1 missing".
 func (t Tally) String() string {
+	if t.DecidedAt > 0 {
+		return fmt.Sprintf("decided in block %d, which is not final yet", t.DecidedAt)
+	}
 	text := fmt.Sprintf("%d of %d needed vote", t.Power, t.Needed)
 	if t.Needed != 1 {
 		text += "s"
@@ -69,7 +88,7 @@ func (t Tally) String() string {
 
 // has reports whether a validator needs not cast the vote again.
 func (t Tally) has(voter chain.Address) bool {
-	return t.Decided || slices.ContainsFunc(t.Voters, func(one client.Validator) bool { return one.Address == voter })
+	return t.Decided || t.DecidedAt > 0 || slices.ContainsFunc(t.Voters, func(one client.Validator) bool { return one.Address == voter })
 }
 
 func powers(v *client.Validators) chain.Validators {

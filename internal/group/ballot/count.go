@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -17,8 +18,8 @@ func HasCast(v *client.Validators, voter chain.Address, b chain.Ballot) bool {
 // AwaitCount returns the validators at a moment when they can be used to count a vote that was sent: it still waits for
 // a block, is open, has taken effect, or has been discarded.
 //
-// A node lists the open votes at its tip, but the validators after its last final block. When a ballot has just passed,
-// its votes are therefore gone, and its effect is not there yet. AwaitCount then waits until that block is final.
+// When a ballot has just passed, AwaitCount waits until that block is final. A node of an earlier release shows neither
+// the votes nor their effect meanwhile.
 func AwaitCount(ctx context.Context, node *client.Client, voter chain.Address, b chain.Ballot) (*client.Validators, error) {
 	var settledAt uint64 // the height of the tip when the vote was first missed, or 0
 	for tick := time.Tick(100 * time.Millisecond); ; {
@@ -26,7 +27,7 @@ func AwaitCount(ctx context.Context, node *client.Client, voter chain.Address, b
 		if err != nil {
 			return nil, err
 		}
-		isVisible := HasCast(v, voter, b) || powers(v)[b.Validator] == b.Power
+		isVisible := HasCast(v, voter, b) || job.Count(b, v, nil).Decided
 		isDiscarded := settledAt > 0 && v.Final.Height >= settledAt
 		if isVisible || isDiscarded {
 			return v, nil

@@ -73,3 +73,17 @@ func TestOnlyAnUpgradedValidatorVotesToEnd(t *testing.T) {
 		t.Errorf("got %+v, %v", b, err)
 	}
 }
+
+func TestNominationWaitsForTheValidatorsThatHaveNotMadeIt(t *testing.T) {
+	v := &client.Validators{}
+	for _, name := range []string{"a", "b", "c", "me"} {
+		v.Validators = append(v.Validators, client.Validator{Address: address(name), Name: name, Power: 1})
+	}
+	nominees := map[chain.Address]chain.Address{address("a"): address("b"), address("gone"): address("c")}
+	for self, isWaiting := range map[string]bool{"me": true, "a": false, "stranger": false} {
+		votes := OnOwner(address(self), v, nominees)
+		if len(votes) != 1 || votes[0].Waiting != isWaiting || !strings.HasSuffix(votes[0].Detail, "1 of 3 needed votes, from a; 2 missing") {
+			t.Errorf("%s: got %+v", self, votes)
+		}
+	}
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // Ends reports whether a ballot ends the ledger if it passes.
-func Ends(v *client.Validators, b chain.Ballot) bool { return ending.Ends(powers(v), b) }
+func Ends(v *client.Validators, b chain.Ballot) bool { return ending.Ends(powers(v.AtTip()), b) }
 
 // HasEnded reports whether the validators can make no decision any more, because they have ended the ledger.
 func HasEnded(v *client.Validators) bool { return ending.HasEnded(powers(v)) }
@@ -36,11 +36,12 @@ func CheckEnd(s *client.Status) error {
 
 // ToEnd returns the ballot with which a voter ends the ledger, or why it cannot.
 func ToEnd(v *client.Validators, voter chain.Address) (chain.Ballot, error) {
-	if !IsValidator(v, voter) {
+	tip := v.AtTip()
+	if !IsValidator(tip, voter) {
 		return chain.Ballot{}, fmt.Errorf("only validators vote, and %s is not one: run the command on a validator's node", voter)
 	}
 	if v.EndPower == 0 { // It would vote for a last block with records, which would never get receipts.
 		return chain.Ballot{}, errors.New("the node runs an earlier release, which does not notice the end of a ledger: upgrade it first")
 	}
-	return ending.Ballot(powers(v))
+	return ending.Ballot(powers(tip))
 }

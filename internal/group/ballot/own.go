@@ -44,12 +44,12 @@ func (own Votes) Goals(v *client.Validators, all *client.Organisations) (goals [
 	return goals
 }
 
-// Decided returns those of the votes whose goal is the case.
+// Decided returns those of the votes whose goal is the case, or will be once a block is final.
 func (own Votes) Decided(v *client.Validators, all *client.Organisations) (decided Votes) {
 	if job.Count(own.Organisation, v, all).Decided {
 		decided.Organisation = own.Organisation
 	}
-	if job.Count(own.Validator, v, all).Decided {
+	if t := job.Count(own.Validator, v, all); t.Decided || t.DecidedAt > 0 {
 		decided.Validator = own.Validator
 	}
 	return decided

@@ -36,6 +36,18 @@ func (g Group) About(all Intent, subject string) (part Intent) {
 	return part
 }
 
+// Late returns the votes of a validator that have passed in blocks that are not final yet. With a subject as for About,
+// it returns only those that concern it.
+func (g Group) Late(voter chain.Address, subject string) (late []client.Vote) {
+	for _, vote := range ballot.Decided(g.Validators, g.Organisations) {
+		isMeant := subject == "" || g.About(Intent{Votes: ballot.VotesOf(vote)}, subject).Votes != ballot.Votes{}
+		if isMeant && slices.Contains(vote.Voters, voter) {
+			late = append(late, vote)
+		}
+	}
+	return late
+}
+
 // ScheduledWith returns the removals that wait for one of the votes.
 func (g Group) ScheduledWith(votes ballot.Votes) []chain.Address {
 	return g.scheduled(func(n client.MemberNode) bool {
