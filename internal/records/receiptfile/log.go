@@ -30,8 +30,24 @@ func Dated(receiptFile string) (paths []string, err error) {
 // StateSuffix ends the name of a follower's state file.
 const StateSuffix = ".state"
 
+const doubtsSuffix = ".doubts"
+
+// DoubtsFile returns the path of the hidden file in which a recorder notes the batches that its node lacks.
+func DoubtsFile(receiptFile string) string {
+	dir, name := filepath.Split(receiptFile)
+	return dir + "." + name + doubtsSuffix
+}
+
+// MaxNotesBytes limits the state file and the doubts file. It is enough for a million batches or rotated files.
+const MaxNotesBytes = 256 << 20
+
 // IsOfSeries reports whether the follower of a receipt file writes the file at a path.
 func IsOfSeries(path, receiptFile string) bool {
+	dir, name := filepath.Split(strings.TrimSuffix(path, safefile.ReplaceSuffix))
+	if doubted := strings.TrimSuffix(strings.TrimPrefix(name, "."), doubtsSuffix); DoubtsFile(doubted) == name {
+		undated, _, isDated := loglink.ParseDatedName(dir + doubted)
+		return dir+doubted == receiptFile || isDated && undated == receiptFile
+	}
 	if undated, _, ok := loglink.ParseDatedName(path); ok {
 		return undated == receiptFile
 	}

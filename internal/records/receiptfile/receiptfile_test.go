@@ -55,3 +55,15 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestTheDoubtsOfEachReceiptFileBelongToItsSeries(t *testing.T) {
+	for path, want := range map[string]bool{
+		"r/.app.jsonl.doubts": true, "r/.app.jsonl.doubts.partial": true, "r/.app-2026-03-01T000004Z.jsonl.doubts": true,
+		"r/app.jsonl.doubts": false, "r/.app.jsonl": false, "r/.mail.jsonl.doubts": false, "s/.app.jsonl.doubts": false,
+		"r/.app.jsonl.links.doubts": false,
+	} {
+		if got := IsOfSeries(path, "r/app.jsonl"); got != want {
+			t.Errorf("%s: want %v, got %v", path, want, got)
+		}
+	}
+}

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -31,20 +31,18 @@ type doubt struct {
 	Noted   time.Time    `json:"noted"`
 }
 
-func (f *File) doubtsPath() string {
-	return filepath.Join(filepath.Dir(f.Path), "."+filepath.Base(f.Path)+".doubts")
-}
+func (f *File) doubtsPath() string { return receiptfile.DoubtsFile(f.Path) }
 
 func (f *File) readDoubts() (doubts []doubt, _ error) {
-	raw, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(f.doubtsPath()) })
+	const advice = "if it is damaged, remove it, and verify the log at a node"
+	raw, err := safefile.ReadFile(f.doubtsPath(), receiptfile.MaxNotesBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("%w (%s)", err, advice)
 	}
-	if err == nil {
-		err = json.Unmarshal(raw, &doubts)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w (if it is damaged, remove it, and verify the log at a node)", f.doubtsPath(), err)
+	if err := json.Unmarshal(raw, &doubts); err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w (%s)", f.doubtsPath(), err, advice)
 	}
 	return doubts, nil
 }
@@ -56,6 +54,9 @@ func (f *File) writeDoubts(doubts []doubt) error {
 	raw, err := json.Marshal(doubts)
 	if err != nil {
 		return err
+	}
+	if len(raw) > receiptfile.MaxNotesBytes { // or the next start could not read it
+		return fmt.Errorf("the node lacks more batches than %s can note: name a node that has them with --api", f.doubtsPath())
 	}
 	return safefile.Replace(safefile.OS{}, f.doubtsPath(), raw)
 }

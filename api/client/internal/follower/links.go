@@ -24,7 +24,7 @@ type linksFile struct {
 
 // each calls visit for the links of the key. A damaged line proves nothing, so it is skipped.
 func (l linksFile) each(visit func(loglink.Link)) error {
-	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(l.path) })
+	f, err := safefile.OpenRegular(l.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

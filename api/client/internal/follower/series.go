@@ -68,11 +68,11 @@ func openSeries(ctx context.Context, sender batchfile.Chain, receiptFile string,
 	if err != nil {
 		return nil, err
 	}
-	text, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(receiptFile + receiptfile.StateSuffix) })
+	text, err := safefile.ReadFile(receiptFile+receiptfile.StateSuffix, receiptfile.MaxNotesBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return nil, err
+		return nil, fmt.Errorf("%w (if it is damaged, remove it, and it is rebuilt from the receipt files)", err)
 	case json.Unmarshal(text, &s.state) != nil || s.state.Format != stateFormat:
 		warn(fmt.Errorf("%s is damaged, so it is rebuilt from the receipt files", receiptFile+receiptfile.StateSuffix))
 	case s.state.From != sender.Address(): // another key begins a series of its own

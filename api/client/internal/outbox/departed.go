@@ -40,7 +40,7 @@ func (o *Outbox) Departed() (Departed, error) {
 	files := o.departed
 	if o.dir != "" {
 		for i, name := range []string{olderDepartedName, departedName} {
-			rows, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(filepath.Join(o.dir, name)) })
+			rows, err := safefile.ReadFile(filepath.Join(o.dir, name), maxDepartedBytes+maxFileBytes) // The last rows may overfill it.
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
