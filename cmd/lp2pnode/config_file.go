@@ -132,7 +132,10 @@ func (f field) fromTOML(v any) (string, bool) {
 		if f.kind == kindAddresses {
 			return apilist.Join(entries), true
 		}
-		return strings.Join(entries, ","), f.kind == kindList || f.kind == kindFiles
+		if f.kind == kindFiles {
+			return strings.Join(entries, fileSeparator), true
+		}
+		return strings.Join(entries, ","), f.kind == kindList
 	}
 	return "", false
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -8,13 +10,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
-// kindFiles is the type of a setting that names several files. Only commas separate them, because a path may have
-// spaces.
+// kindFiles is the type of a setting that names several files.
 const kindFiles kind = `a list of files like ["…", "…"]`
 
-func splitFiles(list string) []string {
+// fileSeparator stands between the files in the text of such a setting, because no path has it.
+const fileSeparator = "\x00"
+
+// splitFiles leaves out empty entries.
+func splitFiles(list, separator string) []string {
 	paths := []string{}
-	for path := range strings.SplitSeq(list, ",") {
+	for path := range strings.SplitSeq(list, separator) {
 		if path = input.Trim(path); path != "" {
 			paths = append(paths, path)
 		}
@@ -22,24 +27,49 @@ func splitFiles(list string) []string {
 	return paths
 }
 
-// cleanFiles cleans each path of a setting, and resolves those of the configuration file against its directory.
+// cleanFiles cleans each path of a setting. A variable or one flag may name several files with commas between
+// them, so an entry is split there if no file has its whole name, and one has that of a part.
 func (s *settings) cleanFiles(v value) (string, error) {
-	paths := splitFiles(v.text)
-	for i, written := range paths {
-		path, err := s.env.cleanSettingPath(written, v.source)
-		if err != nil {
-			return "", err
+	var all []string
+	for _, entry := range splitFiles(v.text, fileSeparator) {
+		whole, errWhole := s.cleanPaths([]string{entry}, v.source)
+		parts, errParts := s.cleanPaths(splitFiles(entry, ","), v.source)
+		isList := errParts == nil && (len(parts) == 0 || slices.ContainsFunc(parts, isPresent))
+		switch {
+		case isList && !slices.ContainsFunc(whole, isPresent):
+			all = append(all, parts...)
+		case errWhole != nil:
+			return "", errWhole
+		default:
+			all = append(all, whole...)
 		}
-		if v.source == fromFile {
+	}
+	return strings.Join(all, fileSeparator), nil
+}
+
+// cleanPaths also resolves the paths of the configuration file against its directory.
+func (s *settings) cleanPaths(written []string, from source) (paths []string, _ error) {
+	for _, text := range written {
+		path, err := s.env.cleanSettingPath(text, from)
+		if err != nil {
+			return nil, err
+		}
+		if from == fromFile {
 			path = userdir.ResolveFile(path, s.base)
 		}
-		paths[i] = path
+		paths = append(paths, path)
 	}
-	return strings.Join(paths, ","), nil
+	return paths, nil
+}
+
+// isPresent reports whether a path names something other than a directory.
+func isPresent(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
 }
 
 func (o *options) setPredecessors(list string) (err error) {
-	o.predecessors, err = readPredecessors(splitFiles(list))
+	o.predecessors, err = readPredecessors(splitFiles(list, fileSeparator))
 	return err
 }
 

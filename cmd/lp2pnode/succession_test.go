@@ -456,3 +456,28 @@ func TestPredecessorsAreASettingWithAnyPaths(t *testing.T) {
 	d.want("config --predecessor @a.json --predecessor @missing.json", exitUsage, "--predecessor: .*missing.json")
 	d.want("config --predecessor @node.toml --predecessor @a.json", exitUsage, "node.toml is not a valid genesis file")
 }
+
+func TestThePathOfAPredecessorMayHaveAComma(t *testing.T) {
+	d := newClerkDesk(t)
+	for _, name := range []string{"a", "b", "c,2026"} {
+		d.want("genesis new @"+name+".json --chain-id union", exitSuccess, "")
+	}
+	const both = `predecessor +\["[^",]*a\.json","[^",]*c,2026\.json"\]`
+	write(t, d.path("node.toml"), `predecessor = ["a.json", "c,2026.json"]`)
+	d.want("config --config @node.toml", exitSuccess, both)
+	d.want("config --predecessor @a.json --predecessor @c,2026.json", exitSuccess, both)
+	d.want("config --predecessor @c,2027.json", exitUsage, `c,2027\.json`)
+
+	if err := os.Mkdir(d.path("x,y"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write(t, d.path("x,y/node.toml"), `predecessor = ["../a.json"]`)
+	d.want("config --config @x,y/node.toml", exitSuccess, `predecessor +\["[^"]*a\.json"\]`)
+
+	if got := (setting{name: "predecessor"}).asFlag("a" + fileSeparator + "b"); got != " --predecessor a --predecessor b" {
+		t.Errorf("a suggested command has %q", got)
+	}
+
+	d.env = append(d.env, "LP2P_PREDECESSOR="+d.path("a.json")+", "+d.path("b.json"))
+	d.want("config", exitSuccess, `predecessor +\["[^",]*a\.json","[^",]*b\.json"\]`)
+}
