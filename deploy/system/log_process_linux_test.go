@@ -68,7 +68,7 @@ func TestLogSurvivesLogrotateAndKills(t *testing.T) {
 	t.Parallel()
 	n, logs, state := startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), t.TempDir(), t.TempDir()
 	log, receipt, pid, recipe := filepath.Join(logs, "app.log"), filepath.Join(state, "app.jsonl"), filepath.Join(state, "pid"), filepath.Join(state, "recipe")
-	here := strings.NewReplacer("/var/log/app", logs, "/var/lib/record-app", state, "\\\n", "", " app recorder", "", "systemctl kill --signal=HUP app.service", "kill -USR1 $(cat "+pid+")")
+	here := strings.NewReplacer("/var/log/app", logs, "/var/lib/record-app", state, "\\\n", "", "%H", "web1", " app recorder", "", "systemctl kill --signal=HUP app.service", "kill -USR1 $(cat "+pid+")")
 	if err := os.WriteFile(recipe, []byte(here.Replace(inLogManual(t, "(?s)```text\n(.*?)```"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -114,11 +114,11 @@ func TestLogSurvivesLogrotateAndKills(t *testing.T) {
 		t.Errorf("want status 0 after SIGTERM, got %v", follower.ProcessState)
 	}
 
-	n.expect(n.command("verify", receipt, "--series", "--file", logs, "--subject", "app-log"), 0, "VALID: ", "logs 1 to 7")
+	n.expect(n.command("verify", receipt, "--series", "--file", logs, "--subject", "app-log-web1"), 0, "VALID: ", "logs 1 to 7")
 	var all string
 	for i, file := range append(dated(), receipt) {
 		name := []string{".6.gz", ".5.gz", ".4.gz", ".3.gz", ".2.gz", ".1", ""}[i]
-		n.expect(n.command("verify", file, "--file", log+name, "--subject", "app-log"), 0, "VALID: ")
+		n.expect(n.command("verify", file, "--file", log+name, "--subject", "app-log-web1"), 0, "VALID: ")
 		all += textOf(file)
 	}
 	for _, tx := range n.transactions() {

@@ -29,7 +29,7 @@ const (
 
 	// VALID with a reservation
 	CodeOtherSender record.Code = "other_sender" // there are also receipts of other keys
-	CodeOtherSeries record.Code = "other_series" // the node has a later log with the name, which no start links to the series
+	CodeOtherSeries record.Code = "other_series" // the node has a log with the name, which is later or of another key, and which no start links to the series
 
 	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
@@ -83,6 +83,8 @@ type Finding struct {
 
 	standsIn bool      // File is in the place of the log, but is not proved to have its lines
 	ended    time.Time // of a log that has lines without a receipt; zero while it runs
+
+	ledgerEnded time.Time // with CodeLedgerEnded
 
 	isUnsettled bool // the blocks of the batches may still be reverted
 	isUnplaced  bool // nothing joins the batches to the series, and nothing sets them apart

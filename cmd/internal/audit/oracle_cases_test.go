@@ -126,7 +126,7 @@ func TestUnrelatedLogsAreTotalledAndSpoilNothing(t *testing.T) {
 		want(o.T, v.Batches.Held, 1)
 		want(o.T, v.Batches.Recorded, 15)
 		want(o.T, len(v.Batches.OtherSeries), 6)
-		says(o.T, v.Basis, "14 batches of other series", fmt.Sprintf("2 of %s without a name", h.from()), `3 of "log-`)
+		says(o.T, v.Basis, "14 batches of other series", fmt.Sprintf("2 of %s without a name", h.from()), `3 of "log-`, fmt.Sprint(`" from `, h.from()))
 	})
 }
 
@@ -140,5 +140,28 @@ func TestANodeShowsALaterBranchOfALog(t *testing.T) {
 		check(h.node.SubmitTransaction(context.Background(), must(h.node.Rules().DecodeTransaction(signed.Raw()))))
 		h.node.settle()
 		o.want(h.verdict(question{since: 1, node: true}, unedited), record.CodeLogForked)
+	})
+}
+
+func TestAnotherKeyWithTheNameIsAnotherSeriesAndNoRestart(t *testing.T) {
+	playCase(t, "rename:1 write new-key:2 write", func(o oracle, h *history) {
+		for _, q := range []question{{home: 0, since: 1, node: true}, {home: 1, node: true}, {home: 1, since: 1, node: true}} {
+			v := h.verdict(q, unedited)
+			o.want(v, audit.CodeOtherSeries)
+			says(o.T, v.Summary, fmt.Sprint("of another series of ", h.homes[1-q.home].from()))
+		}
+	})
+}
+
+func TestAnEndedLedgerWarnsUnlessALaterRecordClosesThePeriod(t *testing.T) {
+	playCase(t, "write rotate write successor", func(o oracle, h *history) {
+		o.want(h.verdict(question{since: 1, until: 2, node: true}, unedited), record.CodeValid) // a rotation closes it
+		o.want(h.verdict(question{since: 1, until: 3, node: true}, unedited), record.CodeValid) // and here a batch
+		for _, until := range []int{0, 4, 5} {
+			v := h.verdict(question{since: 1, until: until, node: true}, unedited)
+			expect(o.T, v.Verdict, record.Valid, record.CodeLedgerEnded)
+			want(o.T, v.Findings[0].Since, v.Until)
+			says(o.T, v.Summary, "check the next ledger for the time after "+v.Until.Format("2 Jan 2006 15:04:05"))
+		}
 	})
 }

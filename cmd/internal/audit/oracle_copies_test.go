@@ -3,15 +3,12 @@ package audit_test
 // These events of the oracle change who records, and under which name.
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
@@ -130,36 +127,4 @@ func (h *history) writeUnsettled() {
 	h.pass()
 	h.stop()
 	h.touched = true
-}
-
-// recordNeighbour lets the organisation record logs of other programs, which no audit may confuse with this one.
-func (h *history) recordNeighbour(n int) {
-	h.node.away.Store(false)
-	root := filepath.Join(h.base, h.node.newName())
-	neighbour := &home{disk: newLogs(root), root: root, key: h.key, name: strings.Repeat(filepath.Base(root), n%2)}
-	if n/2%2 == 1 {
-		neighbour.key = h.node.newWriter()
-	}
-	d := neighbour.disk
-	d.append(d.present(), "next door\n")
-	if n/4%3 == 2 { // these have no start, like the items of a gateway
-		for i := range 2 {
-			o := job.RecordOptions{Path: d.log, Receipt: filepath.Join(root, fmt.Sprint(i, ".jsonl")), Subject: neighbour.name}
-			check(h.record(context.Background(), neighbour, o))
-		}
-		return
-	}
-	cancel := h.follow(neighbour)
-	logtest.Pass(2 * time.Second)
-	if n/4%3 == 1 && neighbour.name != "" { // its next start names no predecessor
-		cancel()
-		check(os.Remove(receiptIn(root)))
-		cancel = h.follow(neighbour)
-		logtest.Pass(2 * time.Second)
-	}
-	d.move(d.present(), "app.log.1")
-	d.create("app.log")
-	d.append(d.present(), "next day\n")
-	logtest.Pass(5 * time.Second)
-	cancel()
 }

@@ -39,6 +39,9 @@ var events = []choice[*history]{
 	{"erase", 1, (*history).erase},
 	{"expire", 1, func(h *history, _ int) { h.expire() }},
 	{"neighbour", 3, (*history).recordNeighbour},
+	{"neighbour-goes-on", 2, (*history).continueNeighbour},
+	{"namesake", 1, (*history).recordNamesake},
+	{"successor", 2, (*history).moveToSuccessor},
 	{"rename", 3, (*history).rename},
 	{"steal", 2, (*history).steal},
 	{"clone", 3, (*history).clone},
@@ -48,9 +51,21 @@ var events = []choice[*history]{
 	{"end-unsettled", 1, func(h *history, _ int) { h.endsUnsettled = true }},
 }
 
+// tidyEvents leave the series without a flaw, whatever its honest neighbours do.
+var tidyEvents = slices.DeleteFunc(slices.Clone(events), func(c choice[*history]) bool {
+	return !slices.Contains([]string{"write", "rotate", "neighbour", "neighbour-goes-on", "namesake"}, c.name)
+})
+
+func isTidy(steps []step) bool {
+	return !slices.ContainsFunc(steps, func(s step) bool {
+		return !slices.ContainsFunc(tidyEvents, func(c choice[*history]) bool { return c.name == s.name })
+	})
+}
+
 // home is a directory with the logs and the follower's files of one series.
 type home struct {
 	*disk
+	ledger  *memoryNode
 	root    string
 	key     ed25519.PrivateKey
 	name    string
@@ -69,27 +84,34 @@ func receiptIn(root string) string { return filepath.Join(root, "receipts", "app
 type history struct {
 	*home // the present one
 	setup
-	node    *memoryNode
+	node    *memoryNode // of the present ledger
+	next    *memoryNode // of its successor, or nil
 	base    string
 	names   [2]string // that the follower may be given
 	failure error     // of a follower
 
 	twin, kept    *home // a clone whose follower runs too, and a backup; or nil
 	endsUnsettled bool
+	isTidy        bool
+
+	neighbours     []*home     // that have a follower
+	nameSharedUpTo time.Time   // by a neighbour
+	toEnd          *memoryNode // a predecessor that ends after all events, or nil
 
 	homes    []*home
 	moments  []time.Time          // before the first event, and after each one
 	written  map[string]time.Time // by the text of each line
 	unmarked map[string]bool      // the late lines that an earlier release has recorded
 	logs     []*trueLog
-	strands  map[chain.Hash]*strand // by the first batch of each log
+	strands  map[chain.Hash]*strand  // by the first batch of each log
+	logNames map[chain.Hash][]string // likewise
 	mined    []mined
 	lines    []trueLine
 	restarts []loglink.Start // that were signed although nothing was lost
 }
 
-func play(n *memoryNode, dir string, s setup, steps []step) *history {
-	h := &history{node: n, setup: s, base: dir, written: map[string]time.Time{}, unmarked: map[string]bool{}}
+func play(n, next *memoryNode, dir string, s setup, steps []step) *history {
+	h := &history{node: n, next: next, setup: s, isTidy: isTidy(steps), base: dir, written: map[string]time.Time{}, unmarked: map[string]bool{}}
 	h.names = [2]string{n.newName(), n.newName()}
 	h.move(n.newWriter(), 0)
 	h.pause()
@@ -103,6 +125,10 @@ func play(n *memoryNode, dir string, s setup, steps []step) *history {
 		h.writeUnsettled()
 	}
 	h.moments = append(h.moments, time.Now())
+	if h.toEnd != nil {
+		h.pass()
+		h.toEnd.end()
+	}
 	h.readChain()
 	return h
 }
@@ -123,7 +149,7 @@ func (h *history) pause() {
 }
 
 func (h *history) record(ctx context.Context, at *home, o job.RecordOptions) error {
-	c := h.node.client()
+	c := at.ledger.client()
 	o.Lines = true
 	_, err := job.Record(ctx, c, client.NewSender(c, at.key, client.SenderConfig{RetryFor: 5 * time.Second}), o)
 	return err
@@ -208,7 +234,7 @@ func (h *history) move(key ed25519.PrivateKey, n int) {
 		carried = strings.Repeat(h.present().text, n%2)
 	}
 	root := filepath.Join(h.base, fmt.Sprint("home", len(h.homes)))
-	h.home = &home{disk: newLogs(filepath.Join(root, "logs")), root: root, key: key, name: name}
+	h.home = &home{disk: newLogs(filepath.Join(root, "logs")), ledger: h.node, root: root, key: key, name: name}
 	h.homes = append(h.homes, h.home)
 	h.append(h.present(), carried)
 	h.write()
@@ -222,6 +248,27 @@ func (h *history) changeKey(n int) {
 		h.node.order(chain.RevokeWriterOrder(h.from(), 0))
 	}
 	h.move(h.node.newWriter(), n)
+}
+
+// moveToSuccessor stops the follower, and starts another one with the same key and name on the next ledger. The
+// old ledger mostly ends, but only after all events.
+func (h *history) moveToSuccessor(n int) {
+	if h.next == nil {
+		return
+	}
+	h.finish()
+	h.stopTwin()
+	h.kept = nil
+	h.neighbours = nil
+	if n/2%4 < 3 {
+		h.toEnd = h.node
+	}
+	h.pass()
+	h.mined = h.node.takeMined()
+	h.node = h.next
+	h.next = nil
+	h.node.admit(h.key)
+	h.move(h.key, n)
 }
 
 // rotate does what logrotate does.

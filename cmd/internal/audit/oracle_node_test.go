@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -29,6 +30,7 @@ type memoryNode struct {
 	api         http.Handler
 	away        atomic.Bool
 	isUndecided atomic.Bool // new blocks do not become final
+	hasEnded    bool        // the validator has voted for the end
 	serial      int         // of the last key or name
 	orders      uint64      // that the administrator has sent
 
@@ -40,6 +42,7 @@ type memoryNode struct {
 type mined struct {
 	*chain.Transaction
 	at time.Time
+	on *memoryNode
 }
 
 const (
@@ -47,10 +50,10 @@ const (
 	administrator = writer
 )
 
-func newMemoryNode(t testing.TB) *memoryNode {
+func newMemoryNode(t testing.TB, chainID string) *memoryNode {
 	cfg := nodetest.Config()
 	cfg.Params = chain.Params{
-		BlockIntervalMS: 1000, ChainID: "union", Consensus: "pow", InitialDifficulty: 1, MaxBlockBytes: 1 << 20, MaxDataBytes: 4096,
+		BlockIntervalMS: 1000, ChainID: chainID, Consensus: "pow", InitialDifficulty: 1, MaxBlockBytes: 1 << 20, MaxDataBytes: 4096,
 		Timestamp:     uint64(time.Now().Add(-time.Minute).UnixMilli()),
 		Validators:    chain.Validators{address(validator): 1},
 		Organisations: map[string]chain.Address{organisation: address(administrator)},
@@ -100,18 +103,33 @@ func (n *memoryNode) settle() {
 		b = chain.NewBlock(template.Header, template.Transactions)
 		check(n.SubmitBlock(context.Background(), b))
 		for _, tx := range b.Transactions {
-			n.mined = append(n.mined, mined{tx, time.UnixMilli(int64(b.Timestamp))})
+			n.mined = append(n.mined, mined{tx, time.UnixMilli(int64(b.Timestamp)), n})
 		}
 	}
 	if n.isUndecided.Load() {
 		return
 	}
 	final := n.Ledger().Final()
-	c := &chain.Certificate{Block: b.Hash, Height: b.Height, Next: final.Validators.Hash(), Seq: final.Seq + 1}
+	var decision chain.Handover
+	next := final.Validators
+	if n.hasEnded {
+		next = chain.Validators{address(validator): 1, ending.Address: 1}
+		decision.Validators = next
+	}
+	c := &chain.Certificate{Block: b.Hash, Height: b.Height, Next: next.Hash(), Seq: final.Seq + 1}
 	vote := chain.NewVote(address(validator), c.Seq, 0, chain.Finalize, c.Candidate())
-	vote.Sign(n.Rules().Genesis().Hash, c.Next, seed(validator))
+	vote.Sign(n.Rules().Genesis().Hash, final.Validators.Hash(), seed(validator))
 	c.Signatures = map[chain.Address]chain.Signature{vote.From: vote.Signature}
-	check(n.Ledger().Finality().Finalize(chain.Handover{Certificate: c}))
+	decision.Certificate = c
+	check(n.Ledger().Finality().Finalize(decision))
+}
+
+// end lets the validator end the ledger.
+func (n *memoryNode) end() {
+	tx := n.Rules().Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(ending.Address, 1)}, seed(validator))
+	check(n.SubmitTransaction(context.Background(), must(n.Rules().DecodeTransaction(tx.Raw()))))
+	n.hasEnded = true
+	n.settle()
 }
 
 // takeMined returns the transactions since the last call.
@@ -132,12 +150,17 @@ func (n *memoryNode) order(data string) {
 
 func (n *memoryNode) newName() string {
 	n.serial++
-	return fmt.Sprint("log-", n.serial)
+	return fmt.Sprint("log-", n.Rules().Params.ChainID, "-", n.serial)
 }
 
 // newWriter returns a new key of the organisation.
 func (n *memoryNode) newWriter() ed25519.PrivateKey {
 	secret := sha256.Sum256([]byte(n.newName()))
-	n.order(chain.AddWriterOrder(n.Rules().SignWriterRequest(organisation, secret[:])))
-	return ed25519.NewKeyFromSeed(secret[:])
+	key := ed25519.NewKeyFromSeed(secret[:])
+	n.admit(key)
+	return key
+}
+
+func (n *memoryNode) admit(key ed25519.PrivateKey) {
+	n.order(chain.AddWriterOrder(n.Rules().SignWriterRequest(organisation, key.Seed())))
 }

@@ -149,12 +149,12 @@ func (h *history) ask(random *rand.Rand, tamper bool) question {
 
 // options returns how an auditor asks a question, and the node as that auditor sees it.
 func (h *history) options(q question, of *home, e *evidence) (audit.SeriesOptions, *view) {
-	node := &view{memoryNode: h.node, height: e.height(), given: e.text()}
+	node := &view{memoryNode: of.ledger, height: e.height(), given: e.text()}
 	for _, s := range q.manner {
 		apply(manners, node, s)
 	}
 	o := audit.SeriesOptions{Period: audit.Period{Since: h.moment(q.since), Until: h.moment(q.until)}}
-	o.Genesis = h.node.Rules()
+	o.Genesis = of.ledger.Rules()
 	o.From = of.from()
 	o.Path = filepath.Join(h.base, "given", "logs")
 	if !node.omitsSubject {
@@ -191,41 +191,62 @@ func (h *history) judge(q question) (*audit.SeriesVerdict, *fault) {
 		return nil, nil
 	case isUntouched && v.Result == record.NotValid:
 		return v, &fault{fmt.Sprintf("untouched, but %s %s", v.Code, mode), v.Summary}
-	case isUntouched && len(h.homes) == 1 && slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.From != "" }):
+	case isUntouched && len(h.homes) == 1 && h.blamesNeighbour(v, o.Period):
 		return v, &fault{"a neighbour is taken for a part of the series", v.Summary}
+	case isUntouched && v.Code != record.CodeValid && h.mustBePlainlyValid(o.Period):
+		return v, &fault{fmt.Sprintf("tidy, but %s %s", v.Code, mode), v.Summary}
 	case v.Code != record.CodeValid:
 		return v, nil
 	case node.saidLag:
 		return v, &fault{"valid although the node has lagged", v.Summary}
 	}
-	joined := h.joinedTo(v, o.Subject)
+	joined, auditedNames := h.joinedTo(v, of, o.Subject)
 	for _, l := range withheld {
+		if l.log.ledger != of.ledger {
+			if q.node && of.ledger.hasEnded { // No record of that ledger is later than this line, so none closes the period.
+				return v, &fault{"valid although the period goes on in the successor", v.Summary}
+			}
+			continue
+		}
 		isExcused := h.hasExpired(l, of, o.Period, v, q.node) || !q.node && h.isExcepted(l, of, o.Period, v, held)
-		if !isExcused && h.isDemanded(l, of, joined, v) {
+		if !isExcused && h.isDemanded(l, of, joined, auditedNames, v) {
 			return v, &fault{fmt.Sprintf("valid %s without %s", mode, l.describe(of, e)), fmt.Sprintf("%s of %s: %s", l.text, l.at.Format(time.TimeOnly), v.Summary)}
 		}
 	}
 	if q.node {
-		return v, h.judgeTotals(o.Period, v.Batches)
+		return v, h.judgeTotals(o.Period, of.ledger, v.Batches)
 	}
 	return v, nil
 }
 
+// blamesNeighbour reports whether a verdict on the only series has a finding about another log. A warning about a
+// neighbour is right while that has the name of the series.
+func (h *history) blamesNeighbour(v *audit.SeriesVerdict, p audit.Period) bool {
+	return slices.ContainsFunc(v.Findings, func(f audit.Finding) bool {
+		isAboutNamesake := f.Code == audit.CodeOtherSeries && f.From != v.From && p.Since.Before(h.nameSharedUpTo)
+		return f.From != "" && !isAboutNamesake
+	})
+}
+
 // judgeTotals checks the totals of a plainly valid verdict.
-func (h *history) judgeTotals(p audit.Period, t *audit.Totals) *fault {
+func (h *history) judgeTotals(p audit.Period, on *memoryNode, t *audit.Totals) *fault {
 	sum := t.Held + t.Expired
 	for _, other := range t.OtherSeries {
 		sum += other.Batches
 	}
-	if sum != t.Recorded || !p.Since.IsZero() && sum != h.batchesSince(p) {
-		return &fault{"the totals are wrong", fmt.Sprintf("%+v, but the blocks have %d", t, h.batchesSince(p))}
+	if sum != t.Recorded || !p.Since.IsZero() && sum != h.batchesSince(p, on) {
+		return &fault{"the totals are wrong", fmt.Sprintf("%+v, but the blocks have %d", t, h.batchesSince(p, on))}
 	}
 	return nil
 }
 
 // isDemanded reports whether a line belongs to the audited series. What the same recorder has signed under
-// another name and without any link does not, provided that the totals show that name.
-func (h *history) isDemanded(l trueLine, of *home, joined map[*strand]bool, v *audit.SeriesVerdict) bool {
+// another name and without any link does not, provided that the totals show that name. A line of another key
+// does only if its own log has an audited name.
+func (h *history) isDemanded(l trueLine, of *home, joined map[*strand]bool, auditedNames []string, v *audit.SeriesVerdict) bool {
+	if !l.log.sharesKeyWith(of) {
+		return overlap(h.logNames[l.log.first], auditedNames)
+	}
 	s := h.strands[l.log.first]
 	isShown := v.Batches != nil && slices.ContainsFunc(v.Batches.OtherSeries, func(other audit.OtherSeries) bool { return slices.Contains(s.names, other.Name) })
 	return joined[s] || l.log.home == of && !isShown
@@ -304,12 +325,15 @@ type oracle struct {
 
 func withOracle(t *testing.T, test func(oracle)) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) { test(oracle{t, newMemoryNode(t), dir}) })
+	synctest.Test(t, func(t *testing.T) { test(oracle{t, newMemoryNode(t, "union"), dir}) })
 }
 
 func (o oracle) play(s setup, steps []step) *history {
 	check(os.RemoveAll(o.dir))
-	return play(o.node, o.dir, s, steps)
+	if slices.ContainsFunc(steps, func(s step) bool { return s.name == "successor" }) { // An ended ledger cannot be shared.
+		return play(newMemoryNode(o.T, o.node.newName()), o.node, o.dir, s, steps)
+	}
+	return play(o.node, nil, o.dir, s, steps)
 }
 
 func (o oracle) run(c trial) *fault {
@@ -383,7 +407,11 @@ func (o oracle) shrink(c trial, f *fault) (trial, *fault) {
 // the question with a number, and count sees each verdict.
 func (o oracle) explore(seed uint64, adjust func(int, *question), count func(question, *audit.SeriesVerdict), found func(trial, *fault)) {
 	random := rand.New(rand.NewPCG(seed, 81))
+	isTidy := seed%5 == 4
 	c := trial{steps: draw(random, events, 2+random.IntN(7))}
+	if isTidy {
+		c.steps = draw(random, tidyEvents, 4+random.IntN(5))
+	}
 	c.setup = setup{named: random.IntN(2) == 0, dated: random.IntN(2) == 0, shred: random.IntN(2) == 0, compress: max(0, random.IntN(5)-2)}
 	h := o.play(c.setup, c.steps)
 	if f := h.judgeFollower(); f != nil {
@@ -392,7 +420,7 @@ func (o oracle) explore(seed uint64, adjust func(int, *question), count func(que
 	}
 	var report []func() // shrinking plays other histories in the same directory
 	for i := range 12 {
-		c.question = h.ask(random, i >= 2)
+		c.question = h.ask(random, i >= 2 && !isTidy)
 		adjust(i, &c.question)
 		v, f := h.judge(c.question)
 		if c := c; f != nil {
@@ -432,7 +460,23 @@ func exploreAll(t *testing.T, from, seeds uint64, adjust func(int, *question), c
 
 func TestAnAuditAgreesWithWhatReallyHappened(t *testing.T) {
 	alternate := func(i int, q *question) { q.node = i%3 != 1 }
-	exploreAll(t, 0, tier.Size[uint64](10, 2000, 10_000), alternate, func(question, *audit.SeriesVerdict) {})
+	var verdicts, besideOthers, ended atomic.Int64
+	count := func(_ question, v *audit.SeriesVerdict) {
+		verdicts.Add(1)
+		if v.Code == record.CodeValid && v.Batches != nil && len(v.Batches.OtherSeries) > 0 {
+			besideOthers.Add(1)
+		}
+		if v.Code == record.CodeLedgerEnded {
+			ended.Add(1)
+		}
+	}
+	t.Cleanup(func() {
+		t.Logf("of %d verdicts, %d were plainly valid beside other series, and %d had the code ledger_ended", verdicts.Load(), besideOthers.Load(), ended.Load())
+		if besideOthers.Load() == 0 && !t.Skipped() {
+			t.Error("want some that are plainly valid")
+		}
+	})
+	exploreAll(t, 0, tier.Size[uint64](10, 2000, 10_000), alternate, count)
 }
 
 // The reconciliation must not lean on the other checks. Each question cripples one of them, or all.
@@ -489,6 +533,11 @@ var knownCases = map[string]trial{
 	"an earlier log had the name":          {setup{named: true}, parseSteps("rename:3 clone:1 lose-all switch rename:1 rotate rotate switch switch"), question{0, nil, 8, 0, true, nil}},
 	"an earlier series is declared stolen": {setup{}, parseSteps("rename:2 steal"), question{1, nil, 0, 0, true, nil}},
 	"the last batch is not final":          {setup{}, parseSteps("write end-unsettled"), question{0, parseSteps("early-copy:1"), 0, 0, true, parseSteps("cripple:1")}},
+
+	"a neighbour loses its receipt file": {setup{named: true}, parseSteps("neighbour:6 write"), question{0, nil, 1, 2, true, nil}},
+	"a neighbour has dropped the name":   {setup{named: true}, parseSteps("namesake neighbour-goes-on write"), question{0, nil, 2, 3, true, nil}},
+	"a new key has dropped the name":     {setup{named: true}, parseSteps("write new-key rename rotate"), question{0, nil, 1, 0, true, nil}},
+	"the log has moved to the successor": {setup{named: true}, parseSteps("write successor"), question{0, nil, 1, 3, true, nil}},
 }
 
 func TestKnownFaultsStayRepaired(t *testing.T) {

@@ -37,7 +37,10 @@ type trueLine struct {
 }
 
 // strand is the logs that starts link to each other.
-type strand struct{ names []string }
+type strand struct {
+	of    *home // any that has recorded one of the logs
+	names []string
+}
 
 func firstBatchOf(receipts []byte) (first chain.Hash) {
 	if b, _ := receiptfile.FirstBatch(bytes.NewReader(receipts)); b.Lines > 0 {
@@ -81,10 +84,11 @@ func (h *history) logsWith(batch chain.Hash) []*trueLog {
 
 // readChain finds out from the blocks when each line was recorded, and under which names.
 func (h *history) readChain() {
-	h.mined = h.node.takeMined()
+	h.mined = append(h.mined, h.node.takeMined()...)
+	h.logNames = map[chain.Hash][]string{}
 	h.strands = map[chain.Hash]*strand{}
 	for _, l := range h.logs {
-		h.strands[l.first] = &strand{}
+		h.strands[l.first] = &strand{of: l.home}
 	}
 	latest, ended := map[*home]*trueLog{}, map[*trueLog]bool{}
 	previous := map[chain.Hash]bool{} // the batches that a start names
@@ -123,6 +127,7 @@ func (h *history) readChain() {
 func (h *history) noteName(first chain.Hash, name string) {
 	if s := h.strands[first]; s != nil && name != "" {
 		s.names = append(s.names, name)
+		h.logNames[first] = append(h.logNames[first], name)
 	}
 }
 
@@ -140,32 +145,58 @@ func (h *history) hasForked(l *trueLog) bool {
 	return false
 }
 
-// joinedTo returns the strands of the checked logs, and those that have a name in common with them.
-func (h *history) joinedTo(v *audit.SeriesVerdict, subject string) map[*strand]bool {
-	joined, names := map[*strand]bool{}, []string{subject}
+// sharesKeyWith reports whether two series are recorded with one key on one ledger.
+func (h *home) sharesKeyWith(other *home) bool {
+	return h.ledger == other.ledger && h.key.Equal(other.key)
+}
+
+// joinedTo returns the strands of the checked logs, and those of their key that have a name in common with them.
+// The audited names are the subject and those of the checked logs themselves.
+func (h *history) joinedTo(v *audit.SeriesVerdict, of *home, subject string) (joined map[*strand]bool, auditedNames []string) {
+	joined = map[*strand]bool{}
+	auditedNames = []string{subject}
 	for _, l := range v.Logs {
 		text, _ := os.ReadFile(l.Receipt)
 		joined[h.strands[firstBatchOf(text)]] = true
+		auditedNames = append(auditedNames, h.logNames[firstBatchOf(text)]...)
 	}
+	names := []string{subject}
 	for range len(h.strands) + 1 {
 		for _, s := range h.strands {
-			if joined[s] || slices.ContainsFunc(s.names, func(name string) bool { return slices.Contains(names, name) }) {
+			if joined[s] || s.of.sharesKeyWith(of) && overlap(s.names, names) {
 				joined[s] = true
 				names = slices.Compact(slices.Sorted(slices.Values(append(names, s.names...))))
 			}
 		}
 	}
-	return joined
+	return joined, auditedNames
 }
 
-// batchesSince counts the batches of all logs in a period that has a beginning.
-func (h *history) batchesSince(p audit.Period) (count int) {
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+}
+
+// batchesSince counts the batches of all logs of a ledger in a period that has a beginning.
+func (h *history) batchesSince(p audit.Period, on *memoryNode) (count int) {
 	for _, tx := range h.mined {
-		if b, _ := record.ParseBatch(tx.Data); b.Lines > 0 && isWithin(p, tx.at) {
+		if b, _ := record.ParseBatch(tx.Data); b.Lines > 0 && tx.on == on && isWithin(p, tx.at) {
 			count++
 		}
 	}
 	return count
+}
+
+// mustBePlainlyValid reports whether the untouched files of a tidy history cover a period. The series must have
+// begun before the period, and have a line in or after it that closes it. No neighbour may have had its name then.
+func (h *history) mustBePlainlyValid(p audit.Period) bool {
+	if !h.isTidy {
+		return false
+	}
+	first, last := h.lines[0].at, h.lines[len(h.lines)-1].at
+	isCovered := (p.Since.IsZero() || p.Since.After(first)) && last.After(p.Since) && last.After(p.Until)
+	beginsInTime := p.Until.IsZero() || p.Until.After(first)
+	hasOwnName := !h.named || !p.Since.Before(h.nameSharedUpTo)
+	return isCovered && beginsInTime && hasOwnName
 }
 
 func isWithin(p audit.Period, at time.Time) bool {

@@ -32,7 +32,7 @@ func BenchmarkAuditAtANode(b *testing.B) {
 // yearAtANode records daily logs among other records, and returns a function that times their audit.
 func yearAtANode(b *testing.B, days, others int) func() time.Duration {
 	const recordsPerDay = 4 // an end, a start and two batches
-	n, r := newMemoryNode(b), newRecorder(b, "dateext")
+	n, r := newMemoryNode(b, "union"), newRecorder(b, "dateext")
 	var nonce uint64
 	sign := func(data string) *chain.Transaction {
 		nonce++

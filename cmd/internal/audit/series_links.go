@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // link is the place of a start or an end whose receipt is not known to be false.
@@ -43,7 +44,7 @@ func (l *links) names(batch chain.Hash) bool { return l.ends[batch] != nil || l.
 // readLinks verifies each line of the links file. A series of an earlier release has no such file.
 func (s *series) readLinks(ctx context.Context, path string) error {
 	s.links.where = path
-	f, err := openRegular(path)
+	f, err := safefile.OpenRegular(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		s.links.where += ", which is missing"
 		return nil

@@ -100,21 +100,13 @@ func (o *outline) retired() time.Time {
 	return t
 }
 
-// openRegular opens a file, unless it is a pipe or a device, which might block.
-func openRegular(path string) (*os.File, error) {
-	if info, err := os.Stat(path); err == nil && !safefile.IsFile(info.Mode()) {
-		return nil, fmt.Errorf("%s is not a regular file", path)
-	}
-	return safefile.RetryOpen(func() (*os.File, error) { return os.Open(path) })
-}
-
 // errNoLog means that a file is the receipt file of an archive.
 var errNoLog = errors.New("is not the receipt file of a log")
 
 // readLog calls read with the reader of a log's receipt file. The end of the file is no error, even
 // in the middle of a line that the recorder is still writing.
 func readLog(ctx context.Context, path string, read func(*record.BatchReader) error) error {
-	f, err := openRegular(path)
+	f, err := safefile.OpenRegular(path)
 	if err != nil {
 		return err
 	}
