@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/lp2pnode/lp2pnode/internal/peerlink"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 )
 
@@ -29,6 +30,7 @@ func (h patientHost) NewStream(ctx context.Context, id peer.ID, protocols ...pro
 type patientStream struct{ network.Stream }
 
 func (s patientStream) Write(message []byte) (int, error) {
+	peerlink.ExpectMessage(s.Conn(), len(message))
 	return peerstream.Guard(s.Stream).Write(message)
 }
 

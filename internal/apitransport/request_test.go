@@ -295,3 +295,16 @@ func TestForgottenHTTP2ConnectionEndsWithinFifteenSecondsEvenDuringAnUpload(t *t
 		}
 	})
 }
+
+func TestForgottenHTTP2ConnectionEndsWithinFifteenSecondsBehindATunnel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPath(t, 2, slowlink.Config{Rate: 1e6, Buffer: 1 << 20}, discard)
+		if _, err := p.call(t.Context(), 0, Limits{Answer: answerTime}); err != nil {
+			t.Fatal(err)
+		}
+		p.link.Forget()
+		if took, err := p.call(t.Context(), 60_000, Limits{Answer: answerTime}); err == nil || took > 15*time.Second {
+			t.Errorf("got %v after %s", err, took)
+		}
+	})
+}

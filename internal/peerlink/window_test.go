@@ -67,6 +67,23 @@ func TestWindowDoesNotGrowWhileItIsNotNeeded(t *testing.T) {
 	}
 }
 
+func TestOneMessagePassesWholeUnlessTheLinkHasShownAQueue(t *testing.T) {
+	const message = 60_000
+	for roundTrip, wantsWhole := range map[time.Duration]bool{time.Millisecond: true, 3 * time.Second: false} {
+		w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
+		w.answer(w.addPing(now), now.Add(time.Millisecond))
+		w.answer(w.addPing(now), now.Add(roundTrip))
+		w.widenFor(message, now.Add(time.Minute))
+		if isWhole := w.size >= message; isWhole != wantsWhole {
+			t.Errorf("after a round trip of %v, the window has %d bytes", roundTrip, w.size)
+		}
+		w.widenFor(1<<20, now.Add(time.Minute))
+		if w.size > maxMessageWindow {
+			t.Errorf("a large message has widened the window to %d bytes", w.size)
+		}
+	}
+}
+
 func TestOnlyAStandingQueueMakesALinkSlow(t *testing.T) {
 	w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
 	w.answer(w.addPing(now), now.Add(time.Millisecond))
