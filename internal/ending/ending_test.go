@@ -111,3 +111,13 @@ func FuzzParseMarker(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyALaterRecoveryReopensAnEndedLedger(t *testing.T) {
+	after := chain.ProofStart{Seq: 7, Validators: chain.Validators{"a": 1, Address: 1}}
+	for seq, want := range map[uint64]bool{6: true, 7: true, 8: false} {
+		rules := &chain.Rules{Recoveries: map[chain.Hash]chain.Recovery{{1}: {Seq: seq}}}
+		if got := IsLast(after, rules); got != want {
+			t.Errorf("with a recovery as decision %d: want %t, got %t", seq, want, got)
+		}
+	}
+}

@@ -23,6 +23,7 @@ type madeUp struct {
 	tip     uint64
 	every   time.Duration
 	records func(height uint64) (writer, count int)
+	orderer chain.Address // whose transactions are orders instead, or ""
 }
 
 func (c madeUp) HashAt(height uint64) (hash chain.Hash, err error) {
@@ -56,7 +57,11 @@ func (r reader) Block(hash chain.Hash) (*chain.Block, error) {
 	writer, count := r.records(r.heights[hash])
 	b := &chain.Block{Header: r.header(r.heights[hash])}
 	for range count {
-		b.Transactions = append(b.Transactions, record(writer))
+		t := record(writer)
+		if t.From == r.orderer {
+			t = chain.NewTransaction(chain.Transaction{From: t.From, To: chain.RegisterAddress, Data: t.Data})
+		}
+		b.Transactions = append(b.Transactions, t)
 	}
 	return b, nil
 }
@@ -109,6 +114,13 @@ func TestOneLargeBlockNamesItsWriterButNotItsProducer(t *testing.T) {
 	}}.measure(t)
 	if s.Writers[0].Name != "east" || !isNear(s.Writers[0].Fraction, 0.9, 0.06) || s.Producers != nil {
 		t.Errorf("want nine tenths of the records from east, and no producers, got %+v", s)
+	}
+}
+
+func TestOrdersAreNoRecordsOfTheirOrganisation(t *testing.T) {
+	s := madeUp{tip: 400, every: time.Second, orderer: writers[1], records: func(height uint64) (int, int) { return int(height % 2), 5 }}.measure(t)
+	if len(s.Writers) != 1 || s.Writers[0].Name != "north" || s.Writers[0].Fraction != 1 {
+		t.Errorf("want all records from north, got %+v", s.Writers)
 	}
 }
 
