@@ -6,7 +6,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/node"
@@ -77,6 +79,45 @@ func TestConfigCheckKnowsTheAddressesOfClients(t *testing.T) {
 		got := stdout + stderr
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") || (code == exitSuccess) != strings.HasPrefix(want, "is valid") {
 			t.Errorf("%s: want %q, got status %d and %s", text, want, code, got)
+		}
+	}
+}
+
+func TestRepeatedFlagWithASingleTokenMeansTheLastAddress(t *testing.T) {
+	var mu sync.Mutex
+	var sent []string // the address and the token of each request
+	serve := func() string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			sent = append(sent, r.Host+" "+r.Header.Get("Authorization"))
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprint(w, `{"status":401,"code":"token_needed"}`)
+		}))
+		t.Cleanup(server.Close)
+		return server.Listener.Addr().String()
+	}
+	first, last := serve(), serve()
+	repeated := " --api " + first + " --api " + last
+	for _, test := range []struct{ env, flags, token string }{
+		{"LP2P_TOKEN=one", repeated, "one"},
+		{"LP2P_TOKEN=one", " --api " + last + repeated, "one"},
+		{"LP2P_TOKEN=one", " --api " + first + "," + last + " --api " + last, "one"},
+		{"LP2P_TOKEN=one,two LP2P_API=" + last + "," + first, repeated, "one"},
+		{"LP2P_TOKEN=one", " --api " + first + "," + last, ""},
+	} {
+		env := append(strings.Fields(test.env), "LP2P_DATA_DIR="+t.TempDir())
+		code, _, stderr := execute(t, env, strings.Fields("records"+test.flags)...)
+		mu.Lock()
+		got := slices.Compact(sent)
+		sent = nil
+		mu.Unlock()
+		if test.token == "" && (code != exitUsage || len(got) > 0) {
+			t.Errorf("%+v: want a usage error, got status %d and the requests %q", test, code, got)
+		}
+		if test.token != "" && !slices.Equal(got, []string{last + " ", last + " Bearer " + test.token}) {
+			t.Errorf("%+v: want requests only to %s, got %q and %s", test, last, got, stderr)
 		}
 	}
 }
