@@ -1,27 +1,14 @@
 package api
 
 import (
-	"cmp"
-	"maps"
 	"net/http"
-	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
-	"github.com/lp2pnode/lp2pnode/node"
 )
-
-// adoptedRecoveries returns the hashes of a node's recoveries, the oldest first. They change only while it is stopped.
-func adoptedRecoveries(n *node.Node) (hashes []chain.Hash) {
-	bySeq := func(a, b chain.Recovery) int { return cmp.Compare(a.Seq, b.Seq) }
-	for _, r := range slices.SortedFunc(maps.Values(n.Rules().Recoveries), bySeq) {
-		hashes = append(hashes, r.Hash())
-	}
-	return hashes
-}
 
 // hasView reports whether the answers of an operation have a view. Those are the reads of the chain, and the status.
 func hasView(o *huma.Operation) bool {

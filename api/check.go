@@ -116,6 +116,9 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
 	check.Code, check.Status, check.Notice, check.Organisation = v.Code, v.Status, v.Notice, v.Organisation
 	check.Findings, check.CutOff = new(v.Findings()), v.CutOff
+	if unnamed := v.UnnamedRecoveries(); unnamed != nil {
+		check.Recoveries = &unnamed
+	}
 	return ok(check), nil
 }
 

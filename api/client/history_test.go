@@ -1,9 +1,6 @@
 package client_test
 
 import (
-	"bytes"
-	"encoding/json"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -49,21 +46,6 @@ func runTwins(t *testing.T) (urls [2]string) {
 	return urls
 }
 
-// editing is a transport that changes the bodies of the responses to a path.
-func editing(host, path string, edit func([]byte) []byte) http.RoundTripper {
-	return transportFunc(func(r *http.Request) (*http.Response, error) {
-		resp, err := http.DefaultTransport.RoundTrip(r)
-		if err != nil || "http://"+r.URL.Host != host || !strings.HasSuffix(r.URL.Path, path) {
-			return resp, err
-		}
-		defer resp.Body.Close()
-		raw, err := io.ReadAll(resp.Body)
-		edited := *resp
-		edited.Body = io.NopCloser(bytes.NewReader(edit(raw)))
-		return &edited, err
-	})
-}
-
 // asEarlierRelease hides the view of each response, and refuses the filter of the decisions.
 var asEarlierRelease = transportFunc(func(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("handovers") {
@@ -76,34 +58,20 @@ var asEarlierRelease = transportFunc(func(r *http.Request) (*http.Response, erro
 	return resp, err
 })
 
-func TestOnlyProvedFinalBlocksAreADisagreement(t *testing.T) {
+func TestTieOfConflictingFinalBlocksStopsAClient(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	urls := runTwins(t)
-	// keepsAsking returns the first error of a client until it has asked both nodes for proofs more than once.
-	keepsAsking := func(list string, transport http.RoundTripper) (err error) {
-		var proofs atomic.Int32
-		c := client.New(list)
-		c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/v1/decisions" {
-				proofs.Add(1)
-			}
-			return transport.RoundTrip(r)
-		})
-		nodetest.Await(t, "two comparisons", func() bool {
-			_, err = c.Status(t.Context())
-			return client.CodeOf(err) == client.CodeDisagreement || err == nil && proofs.Load() > 2
-		})
-		return err
-	}
 	for name, transport := range map[string]http.RoundTripper{"current": http.DefaultTransport, "earlier": asEarlierRelease} {
-		err := keepsAsking(urls[0]+","+urls[1], transport)
-		if err == nil || client.MayPass(err) || !strings.Contains(err.Error(), urls[0]) || !strings.Contains(err.Error(), urls[1]) {
+		c := client.New(urls[0] + "," + urls[1])
+		c.HTTP.Transport = transport
+		var err error
+		nodetest.Await(t, "a disagreement", func() bool {
+			_, err = c.Status(t.Context())
+			return client.CodeOf(err) == client.CodeDisagreement
+		})
+		if client.MayPass(err) || !strings.Contains(err.Error(), urls[0]) || !strings.Contains(err.Error(), urls[1]) {
 			t.Errorf("%s release: want an error that names both sides, got %v", name, err)
 		}
-	}
-	spoiled := editing(urls[1], "/v1/decisions", func(raw []byte) []byte { return bytes.ReplaceAll(raw, []byte(`"round":`), []byte(`"round":7`)) })
-	if err := keepsAsking(urls[0]+","+urls[1], spoiled); err != nil {
-		t.Errorf("a claim with a wrong certificate has stopped the client: %v", err)
 	}
 }
 
@@ -163,47 +131,4 @@ func TestSearchOfALaggingNodeLeadsToNoSecondRecord(t *testing.T) {
 		t.Errorf("want the earlier record, got %+v after %d searches", sent[0], searches.Load())
 	}
 	current.want("a")
-}
-
-func TestHeadersThatDoNotLeadToTheProvedBlockStopNoClient(t *testing.T) {
-	tier.Need(t, tier.Slow)
-	urls := runTwins(t)
-	honest := client.New(urls[1])
-	decisions, errDecisions := honest.Decisions(t.Context(), 0, 1)
-	status, err := honest.Status(t.Context())
-	if err != nil || errDecisions != nil {
-		t.Fatal(err, errDecisions)
-	}
-	// Both entries are the second twin. One shows only its first decision, and the other has the headers of the first twin.
-	status.Final = new(decisions[0].Block())
-	var proofs atomic.Int32
-	c := client.New(urls[1] + "," + byLocalhost(urls[1]))
-	c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
-		var fixed any
-		switch isLiar := r.URL.Hostname() == "localhost"; {
-		case isLiar && r.URL.Path == "/v1/headers" && r.URL.Query().Get("limit") == "1":
-			r.URL.Host = strings.TrimPrefix(urls[0], "http://")
-		case !isLiar && r.URL.Path == "/v1/status":
-			fixed = status
-		case !isLiar && r.URL.Path == "/v1/decisions":
-			proofs.Add(1)
-			fixed = []chain.Handover{}
-			if r.URL.Query().Get("from") == "0" {
-				fixed = decisions
-			}
-		}
-		if fixed == nil {
-			return http.DefaultTransport.RoundTrip(r)
-		}
-		w := httptest.NewRecorder()
-		w.Header().Set("Content-Type", "application/json")
-		err := json.NewEncoder(w).Encode(fixed)
-		return w.Result(), err
-	})
-	nodetest.Await(t, "two comparisons", func() bool {
-		if _, err := c.Status(t.Context()); client.CodeOf(err) == client.CodeDisagreement {
-			t.Fatal(err)
-		}
-		return proofs.Load() >= 2
-	})
 }

@@ -215,6 +215,9 @@ type ReceiptCheck struct {
 	// Findings is nil if the node is of an earlier release. A pointer keeps the type comparable.
 	Findings *[]record.Finding `json:"findings,omitempty" doc:"all that limits or contradicts the proof, the deciding one first"`
 
+	// Recoveries is nil if there are none. A pointer keeps the type comparable.
+	Recoveries *[]chain.Hash `json:"recoveries,omitempty" doc:"the node's recoveries that the request has not named; the verdict rests on them, and nobody signs one"`
+
 	Organisation string `json:"organisation,omitempty" doc:"for which the sender wrote; absent if that is not proved"`
 
 	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,stolen,unknown" doc:"whether the record of a valid receipt still holds"`

@@ -32,6 +32,9 @@ type Options struct {
 	Node *Node
 	// Recoveries are the hashes of the recoveries of validators that you trust (protocol §12.9).
 	Recoveries []chain.Hash
+	// Adopted is a node's word on its own recoveries. If the verdict takes the answers of Node, it says which of them
+	// are not among Recoveries. That changes neither its Result nor its Code.
+	Adopted []chain.Hash
 	// Standing is a node's word on what became of the record. It changes no Result without Current.
 	Standing *Standing
 	// Lineage is a node's word on the name of an archive or a log, and on its forks. It needs Node.

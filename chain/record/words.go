@@ -50,7 +50,7 @@ func (r *report) phraseOf(f finding) phrase {
 	case CodeTimeStampUnrecorded, CodeDatedBack, CodeTimeUnconfirmed:
 		return r.sayOfTimeStamp(f)
 	case CodeNodeSilent:
-		return say("the node did not answer")
+		return r.saySilent()
 	case CodePredecessor: // the first line names the ledger
 		return phrase{}
 	case CodeLedgerEnded:
@@ -159,7 +159,7 @@ func (r *report) basis() string {
 			all = append(all, r.explainFurther(f)...)
 		}
 	}
-	all = slices.Concat(all, r.explainPredecessor(), r.explainHint(), r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems())
+	all = slices.Concat(all, r.explainPredecessor(), r.explainHint(), r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems(), r.explainRecoveries())
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 

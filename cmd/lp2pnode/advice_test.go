@@ -19,7 +19,7 @@ import (
 // Any other library returns an error that hints.go recognises.
 var mayNameFlags = []string{
 	// The advice of a verdict.
-	"chain/record/*.go",
+	"chain/record/*.go", "internal/recoveries/recoveries.go",
 	// Advice that crosses HTTP, where the caller gets only the text.
 	"api/admin.go", "api/auth.go", "api/organisations.go", "api/pool.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
 	"node/admission.go", "node/members/members.go",

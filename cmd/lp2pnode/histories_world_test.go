@@ -204,6 +204,7 @@ func (v *virtualNetwork) adopt(n *virtualNode, r chain.Recovery) {
 	v.check(err)
 	v.check(dir.Recover(r))
 	v.check(dir.Close())
+	n.cfg.MineAlone = len(r.Validators) == 1
 	v.start(n)
 }
 

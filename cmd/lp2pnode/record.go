@@ -54,7 +54,7 @@ who have no node, and --proof writes it as a single HTML file that they can open
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Resume your interrupted record with this `ID`. Pass all to resume all of them.")
 	r.batch.addFlags(cmd)
 	r.proof.target.addFlag(cmd)
-	return c.withSender(addRecoveryFlag(cmd), func(ctx context.Context, s *sender, args []string) error {
+	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "" || r.proof.target != "", !cmd.Flags().Changed("wait")
 		return r.dispatch(ctx, cmd, args)
 	})

@@ -31,7 +31,7 @@ func newSend(c *cli) *cobra.Command {
 		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
-	return c.withSender(addRecoveryFlag(cmd), func(ctx context.Context, s *sender, args []string) error {
+	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		to, err := s.keys.address(args[0])
 		if err != nil {
 			return err
@@ -101,7 +101,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 	cmd.Flags().StringVar(&s.fee, "fee", "", "Pay the block producer a fee of `AMOUNT` coins. The default is the lowest fee that the node accepts.")
 	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until the transaction is finalized or has 6 confirmations. Pass --wait=false to return without waiting for blocks.")
-	return s.keys.withPassphrase(cmd)
+	return s.keys.withPassphrase(addRecoveryFlag(cmd))
 }
 
 // send sends one transaction. With an error, it returns the transaction if that may still reach the chain.

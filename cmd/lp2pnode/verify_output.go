@@ -24,6 +24,8 @@ type verdict struct {
 
 	Findings []record.Finding `json:"findings"` // all of them, the deciding one first
 
+	Recoveries []chain.Hash `json:"recoveries,omitempty"` // on which it rests, although --recovery does not name them
+
 	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 
 	Predecessor *ledgerName `json:"predecessor,omitempty"` // against which the receipt was checked
@@ -90,6 +92,7 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	out := &verdict{Result: found.Result, Code: found.Code, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
 	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
 	out.Witnessed, out.Stamped, out.Findings = found.Witnessed, found.Stamped, found.Findings()
+	out.Recoveries = found.UnnamedRecoveries()
 	if earlier := found.Predecessor; earlier != nil {
 		out.Predecessor = &ledgerName{earlier.Params.ChainID, earlier.Genesis().Hash}
 	}

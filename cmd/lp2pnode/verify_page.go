@@ -2,11 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
 // pageBlocks is how many blocks the page of verify --html knows.
@@ -51,8 +55,10 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	if node == nil {
 		return nil, err
 	}
+	ctx, seen := chainview.WatchRecoveries(ctx)
 	status, err := node.Status(ctx)
-	if err != nil && ctx.Err() == nil && !v.options.given("api") && !v.options.given("data-dir") {
+	isAbsent := err != nil && ctx.Err() == nil && !errors.Is(err, recoveries.ErrOther)
+	if isAbsent && !v.options.given("api") && !v.options.given("data-dir") {
 		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the browser verifier knows no chain: its users have to compare a hash\n", node.Redacted())
 		return nil, err
 	}
@@ -75,5 +81,18 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	for _, h := range headers {
 		known.Hashes = append(known.Hashes, h.Hash[:]...)
 	}
+	known.Recoveries = v.warnOfRecoveries(seen.Hashes())
 	return known, err
+}
+
+// warnOfRecoveries returns those of a node's recoveries that --recovery does not name, and warns if there are any.
+func (v *verifier) warnOfRecoveries(adopted []chain.Hash) (hashes []string) {
+	unnamed := recoveries.Unnamed(adopted, v.recoveries)
+	if unnamed != nil {
+		fmt.Fprintln(v.err, "warning: the page has the blocks of a node"+recoveries.Suffix(unnamed)+".", recoveries.Advice(unnamed))
+	}
+	for _, hash := range unnamed {
+		hashes = append(hashes, hash.String())
+	}
+	return hashes
 }

@@ -35,15 +35,16 @@ import (
 
 // serveProcess is lp2pnode serve. It keeps its address over restarts.
 type serveProcess struct {
-	t     testing.TB
-	dir   string // its data directory, with the file serve.token
-	args  []string
-	env   []string // beside that of the test
-	host  string
-	token string
-	cmd   *exec.Cmd
-	log   *lockedBuffer
-	ended chan error
+	t       testing.TB
+	program string
+	dir     string // its data directory, with the file serve.token
+	args    []string
+	env     []string // beside that of the test
+	host    string
+	token   string
+	cmd     *exec.Cmd
+	log     *lockedBuffer
+	ended   chan error
 }
 
 // startServe runs lp2pnode serve with the only key of a data directory, and waits until it listens.
@@ -55,7 +56,13 @@ func startServe(t testing.TB, dir string, args ...string) *serveProcess {
 // startServeWith is startServe with more variables.
 func startServeWith(t testing.TB, env []string, dir string, args ...string) *serveProcess {
 	t.Helper()
-	s := &serveProcess{t: t, dir: dir, env: env, args: args, host: "127.0.0.1:0"}
+	return startServeOf(t, "lp2pnode", env, dir, args...)
+}
+
+// startServeOf is startServeWith for the program of a release.
+func startServeOf(t testing.TB, program string, env []string, dir string, args ...string) *serveProcess {
+	t.Helper()
+	s := &serveProcess{t: t, program: program, dir: dir, env: env, args: args, host: "127.0.0.1:0"}
 	t.Cleanup(func() {
 		if s.kill(); t.Failed() {
 			t.Logf("serve ended with:\n%s", tail(s.log.String(), 15))
@@ -72,7 +79,7 @@ func startServeWith(t testing.TB, env []string, dir string, args ...string) *ser
 
 func (s *serveProcess) start() {
 	s.t.Helper()
-	s.cmd = exec.Command("lp2pnode", slices.Concat([]string{"serve", "--data-dir", s.dir, "--address", s.host, "--token-file", filepath.Join(s.dir, "serve.token")}, s.args)...)
+	s.cmd = exec.Command(s.program, slices.Concat([]string{"serve", "--data-dir", s.dir, "--address", s.host, "--token-file", filepath.Join(s.dir, "serve.token")}, s.args)...)
 	s.cmd.Env = append(os.Environ(), s.env...)
 	s.log = &lockedBuffer{}
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
@@ -32,6 +34,9 @@ type VerifyOptions struct {
 	// IfNeeded means that the node is just at hand. Verify then asks it only for Current, or if
 	// neither Trust nor Genesis can prove the receipt, and ignores it if it has another chain.
 	IfNeeded bool
+	// PreferChain lets Verify call that method of Client with the ledger of the receipt, which is Genesis or one of
+	// Predecessors. Set it if Client has sent no request yet, and may have nodes of several ledgers.
+	PreferChain bool
 
 	// Checkpoints is the directory or URL of a published log, from which Verify takes TLogProof. It needs Policy.
 	Checkpoints string
@@ -49,6 +54,9 @@ type VerifyOptions struct {
 // An RFC 3161 time-stamp carries its receipt, or gets it from Client.
 // A folder of RecordOptions.Receipts stands for its newest file.
 //
+// If the node has adopted a recovery that Recoveries does not name, the verdict says so, and keeps its result. To
+// refuse such a node, call [client.Client.TrustRecoveries].
+//
 // An error means that an input cannot be read, so there is no verdict. A node that fails is no
 // error: the verdict says what is not known without it.
 func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.BatchVerdict, error) {
@@ -61,6 +69,8 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	if err != nil {
 		return nil, err
 	}
+	ctx, seen := chainview.WatchRecoveries(ctx)
+	o.preferChain(o.Genesis) // for a time-stamp that carries no receipt
 	file, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
 		return unopened(err)
@@ -78,6 +88,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 			}
 			readCheckpoints(ctx, r, &known)
 		}
+		known.Adopted = slices.Concat(known.Adopted, seen.Hashes())
 		return record.Verify(receipt, known), ctx.Err()
 	}
 	switch file.Kind {

@@ -10,7 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/records/signedfor"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
 // needsNode reports whether the verdict on a receipt takes the node's answers.
@@ -31,10 +33,18 @@ func (o *VerifyOptions) demandsName(r *chain.Receipt) bool {
 	return err == nil && o.Subject != "" && o.Subject != chain.NewTransaction(r.Transaction).ID().String()
 }
 
+// preferChain makes Client choose among the nodes of a ledger, which may be nil, if the caller allows that.
+func (o *VerifyOptions) preferChain(ledger *chain.Rules) {
+	if o.PreferChain && o.Client != nil && ledger != nil {
+		o.Client.PreferChain(ledger.Genesis().Hash)
+	}
+}
+
 // askNode adds to facts all that the node knows about a receipt, or why it has not answered.
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
+	o.preferChain(signedfor.Chain(r.Transaction, o.Predecessors...))
 	node, err := askAboutBlocks(ctx, o.Client, r)
-	if !o.IfNeeded {
+	if !o.IfNeeded || errors.Is(err, recoveries.ErrOther) {
 		facts.Unanswered.Node = err
 	}
 	if node == nil {
@@ -42,6 +52,9 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 			facts.Unanswered.Standing = err
 		}
 		return
+	}
+	if node.Block == r.Tip.Hash { // The node of an earlier release does not name its recoveries.
+		chainview.NoteRecoveries(ctx, r.Finality.Recoveries())
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
 	node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)

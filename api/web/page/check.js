@@ -87,7 +87,9 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
   if (trust.policy) v.testimony = await testimonyOf(v.receipt, trust.policy, trust.tlogProof ?? (carried ? new Blob([/** @type {BlobPart} */ (carried)]) : null));
   if (!chain || v.genesis?.hash !== chain.genesis.hash) return checked;
   const waiting = batch && "log" in batch ? batch.log.waiting.length : 0;
-  return { ...checked, facts: { ...await chain.factsOf(v.receipt, v.id, waiting + 1), ownGenesis: v.genesis !== chain.genesis } };
+  const facts = await chain.factsOf(v.receipt, v.id, waiting + 1);
+  const recoveries = facts.recoveries?.filter((hash) => !trust.recoveries.includes(hash));
+  return { ...checked, facts: { ...facts, recoveries, ownGenesis: v.genesis !== chain.genesis } };
 }
 
 /**
@@ -115,10 +117,11 @@ export function concludeChecked({ v, batch, facts, damagedProof, foreign }, dema
  * Returns the chain of a saved checker.
  * @param {import("./finality.js").Genesis} genesis
  * @param {number} from the height of the first hash @param {string[]} hashes of final blocks in a row
- * @param {string} at when its maker knew them @returns {Chain}
+ * @param {string} at when its maker knew them
+ * @param {string[]} [recoveries] on which the hashes rest, unless the maker has named them @returns {Chain}
  */
-export function savedChain(genesis, from, hashes, at) {
+export function savedChain(genesis, from, hashes, at, recoveries = []) {
   const place = `the chain ${genesis.name}, as the maker of this page knew it on ${at}`;
   const known = (/** @type {{height: number}} */ { height }) => ({ hash: hashes[height - from] ?? "", final: true });
-  return { genesis, factsOf: async (r) => ({ blocks: { place, header: known(r.header), tip: known(r.tip), saved: true } }) };
+  return { genesis, factsOf: async (r) => ({ blocks: { place, header: known(r.header), tip: known(r.tip), saved: true }, recoveries }) };
 }

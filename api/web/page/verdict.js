@@ -18,9 +18,10 @@ import { checkTrust } from "./trust.js";
  *   has patterns with commas between them.
  * @typedef {{blocks?: import("./trust.js").Blocks, standing?: import("./standing.js").Standing,
  *   lineage?: import("./standing.js").Lineage, later?: import("./standing.js").Later, unanswered?: string,
- *   ownGenesis?: boolean, ended?: number}} Facts what a page knows about a receipt. A fact that is missing was not asked for, or not
- *   answered. unanswered says why the node has not answered. With ownGenesis, the user has chosen the genesis file, so it
+ *   ownGenesis?: boolean, ended?: number, recoveries?: string[]}} Facts what a page knows about a receipt. A fact that is missing was
+ *   not asked for, or not answered. unanswered says why the node has not answered. With ownGenesis, the user has chosen the genesis file, so it
  *   counts without the node. ended is the time of the last block in Unix ms, if the node's ledger has ended.
+ *   recoveries has the hashes of those that the node has adopted, without those that the user has named.
  * @typedef {(report: Report, v: Decoded) => void} Check adds what it finds to the report
  */
 

@@ -5,6 +5,7 @@ import { isObjection, NOT_VALID, OBSOLETE, VALID } from "./findings.js";
 import { CONTENT_PHRASES, sayContent } from "./wordscontent.js";
 import { explainIssuer, explainPredecessor, ISSUER_PHRASES, sayIssuer, sayLedger } from "./wordsissuer.js";
 import { explainItems, ITEM_PHRASES, sayItems } from "./wordsitems.js";
+import { explainRecoveries } from "./wordsrecovery.js";
 import { explainCutOff, explainTrust, sayBy, sayWitnessed, TRUST_PHRASES } from "./wordstrust.js";
 
 /**
@@ -109,7 +110,7 @@ export function basisOf(report) {
     report.isProved() && !report.provesContent() && sayProvedPart(report),
     ...explainTrust(report), ...explainIssuer(report),
     ...report.findings.filter((f) => !headline.includes(f)).flatMap((f) => explainFurther(report, f)),
-    explainPredecessor(report), explainCutOff(report), ...explainItems(report),
+    explainPredecessor(report), explainCutOff(report), ...explainItems(report), explainRecoveries(report.facts.recoveries),
   ]);
 }
 
@@ -128,6 +129,7 @@ export function reservationsOf(report) {
     const first = claim ? `${claim[0].toUpperCase()}${claim.slice(1)}.` : except ? `The proof does not cover ${except}.` : PLAIN_RESERVATIONS.get(f.code);
     return paragraphOf([first, ...basis]);
   });
-  return [explainPredecessor(report), explainCutOff(report), ...paragraphs, ...explainIssuer(report), ...explainItems(report)]
+  const recoveries = explainRecoveries(report.facts.recoveries);
+  return [explainPredecessor(report), explainCutOff(report), recoveries, ...paragraphs, ...explainIssuer(report), ...explainItems(report)]
     .flatMap((text) => text || []);
 }

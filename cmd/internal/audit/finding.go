@@ -109,6 +109,8 @@ type Verdict struct {
 	Summary  string        `json:"summary"`
 	Basis    string        `json:"basis"`
 	Findings []Finding     `json:"findings"` // the deciding one first
+
+	Recoveries []chain.Hash `json:"recoveries,omitempty"` // on which it rests, although the user has not named them
 }
 
 // findings is the list to which the checks add.

@@ -1,0 +1,53 @@
+package failover
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+)
+
+// sideOf reads nodes that are separated by spaces. Each letter of a node is a recovery, - stands for none, and ! says
+// that the user has named the node's recoveries.
+func sideOf(text string) (side []answer) {
+	for node := range strings.FieldsSeq(text) {
+		var hashes []chain.Hash
+		for _, letter := range []byte(strings.Trim(node, "-!")) {
+			hashes = append(hashes, chain.Hash{letter})
+		}
+		side = append(side, answer{report: Report{Recoveries: chainview.JoinRecoveries(hashes), IsNamed: strings.HasSuffix(node, "!")}})
+	}
+	return side
+}
+
+func TestRecoveryCountsIfItIsNamedOrMostNodesHaveIt(t *testing.T) {
+	for _, test := range []struct {
+		name, side, opponents string
+		want                  bool
+	}{
+		{"a lone recovery", "a", "- - -", true},
+		{"the nodes without it", "- - -", "a", false},
+		{"half of the nodes have it", "a a", "- -", true},
+		{"half of them lack it", "- -", "a a", false},
+		{"most have it", "a a", "-", false},
+		{"few lack it", "-", "a a", true},
+		{"two recoveries do not add up", "-", "a b", false},
+		{"the adopters of a later one have the earlier one too", "-", "a ab", true},
+		{"the earlier one counts alone", "a", "- ab", false},
+		{"the later one does not", "ab", "- a", true},
+		{"both count", "ab ab", "a", false},
+		{"a tie of two recoveries", "a", "b", true},
+		{"most nodes have the blocks", "- -", "-", false},
+		{"a tie of blocks", "- -", "- -", true},
+		{"older nodes do not outvote a named recovery", "a!", "- - -", false},
+		{"nor the word that there was none", "-!", "- - -", false},
+		{"they lose against it", "- - -", "a!", true},
+		{"but not beside a node that shows it too", "- a!", "a!", false},
+		{"they vote between nodes that show it", "a!", "a! -", true},
+	} {
+		if got := isOutvoted(sideOf(test.side), sideOf(test.opponents)); got != test.want {
+			t.Errorf("%s: want %t for %q against %q, got %t", test.name, test.want, test.side, test.opponents, got)
+		}
+	}
+}
