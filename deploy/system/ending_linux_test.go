@@ -189,14 +189,14 @@ func TestSuccessionAsWritten(t *testing.T) {
 	events := s.traffic.count()
 
 	s.keepArchive()
-	north.says(s.command("^lp2pnode verify"), 0, "^VALID: report.pdf was on record in the earlier ledger union ")
+	north.says(s.command("^lp2pnode verify .*--predecessor"), 0, "^VALID: report.pdf was on record in the earlier ledger union ")
 	s.values["receipt ID"] = "receipt " + north.field("lp2pnode verify report.json --genesis union.json --api off", "transaction")
 	north.output(s.command("^lp2pnode receipt"))
 	north.says(s.command("--trust"), 0, "^VALID: report.pdf ")
 	s.checkGateway(events)
 	s.auditLog(onlyInOld, events)
 	const archive = " --genesis union.json --data-dir ~/union-archive --current"
-	north.says("lp2pnode verify report.json --file report.pdf"+archive, 0, "(?s)^VALID: .*when the ledger ended")
+	north.says(s.command("^lp2pnode verify .*--current"), 0, "(?s)^VALID: .*when the ledger ended")
 	north.says("lp2pnode verify prices.json --file prices.pdf"+archive, 1, "^NOT VALID: withdrawn: ")
 	for _, line := range s.commands("ending") {
 		if !s.typed[line] && !strings.HasPrefix(line, "sudo systemctl") {
