@@ -21,7 +21,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -34,6 +33,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/internal/profiles"
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
@@ -98,6 +98,7 @@ type Server struct {
 	access  access
 	limits  limits
 	handler http.Handler
+	serving *serving
 
 	metrics   *prometheus.Registry
 	responses [6]prometheus.Counter // by the first digit of the status
@@ -115,11 +116,7 @@ func New(n *node.Node, cfg Config) *Server {
 	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},
 		promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)}))
 	if cfg.Debug {
-		mux.HandleFunc("GET "+debugPath, pprof.Index)
-		mux.HandleFunc("GET "+debugPath+"cmdline", pprof.Cmdline)
-		mux.HandleFunc("GET "+debugPath+"profile", pprof.Profile)
-		mux.HandleFunc("GET "+debugPath+"symbol", pprof.Symbol)
-		mux.HandleFunc("GET "+debugPath+"trace", pprof.Trace)
+		profiles.Register(mux, debugPath)
 	}
 	if cfg.Extend != nil {
 		cfg.Extend(mux)
@@ -130,7 +127,7 @@ func New(n *node.Node, cfg Config) *Server {
 // newServer puts the API's permissions, limits and metrics around a handler.
 func newServer(cfg Config, handler http.Handler) *Server {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler}
+	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler, serving: &serving{}}
 	s.access.cors = httpguard.NewOrigins(cfg.CORSOrigins, exposedHeaders(), log)
 	s.metrics = s.registerMetrics()
 	return s
@@ -226,15 +223,52 @@ func (s *Server) recoverPanic(w *responseWriter, r *http.Request) {
 // Serve answers requests on a listener until ctx ends. It closes the listener, and returns nil
 // when the last request has ended: then the node may be closed. The contexts of requests end
 // with ctx. Connections take at most three eighths of the files that the process may open.
+//
+// Several calls may serve different listeners at once, and then the last one waits for the requests. After that, the
+// Server is used up, and Serve returns an error.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	if l == nil {
+		return errors.New("serve the API: the listener is nil")
+	}
+	if !s.serving.begin() {
+		return errors.Join(fmt.Errorf("serve the API on %s: this server has stopped: make another one with api.New", l.Addr()), l.Close())
+	}
 	server := httpguard.NewServer(ctx, s, s.log)
 	s.access.listensOn(l.Addr())
 	err := httpguard.Serve(ctx, server, httpguard.LimitConnectionsTo(server, l, s.limits.connections, s.log))
-	s.limits.drain()
+	if s.serving.end() {
+		s.limits.drain()
+	}
 	if err != nil {
 		return fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
 	}
 	return nil
+}
+
+// serving counts the calls of Serve, because only the last one may take all slots of the limits.
+type serving struct {
+	mu       sync.Mutex
+	calls    int  // guarded by mu
+	hasEnded bool // guarded by mu
+}
+
+// begin reports whether a call may serve.
+func (s *serving) begin() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasEnded {
+		s.calls++
+	}
+	return !s.hasEnded
+}
+
+// end reports whether a call was the last one.
+func (s *serving) end() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls--
+	s.hasEnded = s.calls == 0
+	return s.hasEnded
 }
 
 // gzipWriters are reused, because each one takes a megabyte.

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -92,6 +93,8 @@ type Miner struct {
 	ledger Ledger
 	submit func(context.Context, *chain.Block) error
 	cfg    Config
+
+	isRunning atomic.Bool
 
 	parent  chain.Hash // of the last template; owned by Run
 	started time.Time  // when mining on parent began; owned by Run
@@ -193,8 +196,12 @@ func (m *Miner) sample() {
 }
 
 // Run mines until ctx ends, then returns nil. It logs errors and tries again,
-// after longer and longer pauses.
+// after longer and longer pauses. While it runs, another call returns an error.
 func (m *Miner) Run(ctx context.Context) error {
+	if m.isRunning.Swap(true) {
+		return errors.New("the miner is running already")
+	}
+	defer m.isRunning.Store(false)
 	defer m.setState("stopped")
 	retry := firstRetry
 	for ctx.Err() == nil {

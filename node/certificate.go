@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/x509"
+	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -10,20 +11,40 @@ import (
 )
 
 // MonitorCertificate adds the TLS certificate of the node's API to its warnings, checks and metrics. current
-// returns the certificates that clients get now, at least one and the server's own first, and must be safe for
-// concurrent use. Call MonitorCertificate at most once, before the node runs or its API answers.
+// returns the certificates that clients get now, the server's own first, and must be safe for concurrent use.
+// A further call replaces current.
 func (n *Node) MonitorCertificate(current func() []*x509.Certificate) {
-	for _, cause := range []condition.Cause{condition.CertificateExpiring, condition.CertificateExpired, condition.CertificateTooEarly} {
-		n.conditions[cause] = func() string {
-			if p := certlife.Check(current(), n.cfg.Now()); p.Code == cause.Row().Code {
-				return p.Detail
-			}
-			return ""
-		}
+	if earlier := n.certificates.Swap(&current); earlier != nil {
+		return
 	}
 	options := prometheus.GaugeOpts{Name: "lp2pnode_tls_certificate_expiry_timestamp_seconds", Help: certlife.MetricHelp}
-	n.metrics.registry.MustRegister(prometheus.NewGaugeFunc(options, func() float64 { return float64(certlife.End(current()).Unix()) }))
+	n.metrics.registry.MustRegister(prometheus.NewGaugeFunc(options, func() float64 {
+		certificates := n.currentCertificates()
+		if len(certificates) == 0 {
+			return math.NaN()
+		}
+		return float64(certlife.End(certificates).Unix())
+	}))
 }
 
-// withoutCertificate is the probe of those causes until MonitorCertificate replaces it.
-func withoutCertificate() string { return "" }
+func (n *Node) currentCertificates() []*x509.Certificate {
+	current := n.certificates.Load()
+	if current == nil || *current == nil {
+		return nil
+	}
+	return (*current)()
+}
+
+// certificateProbe returns the probe of a cause that is about the certificate.
+func (n *Node) certificateProbe(cause condition.Cause) func() string {
+	return func() string {
+		certificates := n.currentCertificates()
+		if len(certificates) == 0 {
+			return ""
+		}
+		if p := certlife.Check(certificates, n.cfg.Now()); p.Code == cause.Row().Code {
+			return p.Detail
+		}
+		return ""
+	}
+}

@@ -174,6 +174,9 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 	if c.err != nil {
 		return nil, c.err
 	}
+	if c.HTTP == nil {
+		return nil, errors.New("the field HTTP of the client is nil: make the client with client.New, and keep or replace that field")
+	}
 	if away := c.away.Load(); away != nil && time.Now().Before(away.until) {
 		return nil, c.unreachable(away)
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -12,6 +13,9 @@ import (
 // certificate is damaged. It returns nil if the node's chain does not have the transaction, and the error
 // of IsLost if that is not certain. Otherwise it waits like WaitForReceipt.
 func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	if held == nil {
+		return nil, errors.New("the receipt to renew is nil")
+	}
 	id := chain.NewTransaction(held.Transaction).ID()
 	switch status, err := c.Transaction(ctx, id); {
 	case err != nil:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -107,7 +108,12 @@ func (c *Client) Submit(ctx context.Context, tx *chain.Transaction) (chain.Hash,
 	return s.ID, err
 }
 
+var errNilTransaction = errors.New("a transaction to submit is nil")
+
 func (c *Client) submit(ctx context.Context, tx *chain.Transaction) (Submitted, error) {
+	if tx == nil {
+		return Submitted{}, errNilTransaction
+	}
 	s, err := call[Submitted](ctx, c, http.MethodPost, submitPath, tx.Raw())
 	if err == nil && s.ID != tx.ID() {
 		return s, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.Redacted(), tx.ID(), s.ID)
@@ -127,6 +133,9 @@ type Outcome struct {
 func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Outcome, error) {
 	var lines jsonLines
 	for _, tx := range txs {
+		if tx == nil {
+			return nil, errNilTransaction
+		}
 		lines = append(append(lines, tx.Raw()...), '\n')
 	}
 	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, batchPath, lines)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"go/build"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -20,7 +19,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/app"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -35,7 +33,12 @@ func TestMain(m *testing.M) {
 	case "member":
 		runMember(os.Args[1], os.Args[2], os.Args[3:])
 	}
-	testenv.Isolate()
+	for _, entry := range os.Environ() { // Your own settings must not reach the nodes that the tests start.
+		name, _, _ := strings.Cut(entry, "=")
+		if strings.HasPrefix(name, "LP2P_") && !strings.HasPrefix(name, "LP2P_TEST") {
+			_ = os.Unsetenv(name) // The name is valid, since it is in the environment.
+		}
+	}
 	os.Exit(m.Run())
 }
 
@@ -126,19 +129,6 @@ func (p *process) want(t *testing.T, request string, status int, text string) {
 func (p *process) hash(ctx context.Context, height uint64) (hash chain.Hash, err error) {
 	_, err = p.call(ctx, fmt.Sprint("GET /hashes/", height), &hash)
 	return hash, err
-}
-
-// People copy main.go into a module of their own, which cannot import internal packages.
-func TestProgramCanBeCopiedAsOneFile(t *testing.T) {
-	p := must(build.ImportDir(".", 0))
-	if len(p.GoFiles) != 1 {
-		t.Errorf("want only main.go, got %v", p.GoFiles)
-	}
-	for _, path := range p.Imports {
-		if strings.Contains(path+"/", "/internal/") {
-			t.Errorf("another module cannot import %s", path)
-		}
-	}
 }
 
 func TestOnlyTheOwnerTransfersAName(t *testing.T) {

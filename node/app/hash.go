@@ -30,6 +30,9 @@ func (a *App) Hash(ctx context.Context, height uint64) (hash chain.Hash, err err
 // instance, for example over HTTP. Compare calls it once if they agree, and about log2(height)
 // times if not.
 func (a *App) Compare(ctx context.Context, other func(ctx context.Context, height uint64) (chain.Hash, error)) (height uint64, err error) {
+	if other == nil {
+		return 0, errNilFunction
+	}
 	if err := a.Read(func(v View) error {
 		height = v.Height()
 		return nil

@@ -7,10 +7,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
+var errNilFunction = errors.New("the function for the application to call is nil")
+
 // Read calls read with the current state, and returns its error or that of the disk. The state
 // stays the same during the call, while the application goes on. After a start it may be old: see [App.Sync].
 // After damage, it returns ErrRebuilding until the state has caught up.
 func (a *App) Read(read func(View) error) (err error) {
+	if read == nil {
+		return errNilFunction
+	}
 	if err := a.use(); err != nil {
 		return err
 	}
@@ -33,6 +38,9 @@ func (a *App) Read(read func(View) error) (err error) {
 // returns true. One call may stand for several blocks. Wait fails if ctx ends or the application
 // stops before that.
 func (a *App) Wait(ctx context.Context, done func(View) bool) error {
+	if done == nil {
+		return errNilFunction
+	}
 	for {
 		changed := a.nextChange()
 		stopped, isDone := a.whyStopped(), false // before the read, which then sees the last state

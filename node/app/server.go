@@ -28,6 +28,9 @@ const (
 // longer than they need at 500 bytes a second. Connections take at most three eighths of the files that
 // the process may open, and 64 requests read the state at a time.
 func (a *App) Serve(ctx context.Context, l net.Listener, cfg HandlerConfig) error {
+	if l == nil {
+		return fmt.Errorf("serve the application %s: the listener is nil", a.cfg.Name)
+	}
 	handler := http.MaxBytesHandler(a.handler(cfg, make(chan struct{}, maxStateReads), a.answerProbe), httpguard.MaxBodyBytes)
 	if !a.hasSynced.Load() {
 		startup := httpguard.ServeStartup(ctx, l, httpguard.StartupConfig{

@@ -90,6 +90,9 @@ func (k Key) Sign(rules *chain.Rules, t chain.Transaction) *chain.Transaction {
 
 // Text returns the secret: base64 of libp2p's protobuf form, like node.key.
 func (k Key) Text() string {
+	if k.private == nil { // The zero Key has none.
+		return ""
+	}
 	const header = "\x08\x01\x12\x40" // type Ed25519, and 64 bytes of data
 	return base64.StdEncoding.EncodeToString(append([]byte(header), k.private()...))
 }

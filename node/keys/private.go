@@ -6,4 +6,9 @@ import (
 )
 
 // Private returns the secret in the form that client.NewSender takes.
-func (k Key) Private() ed25519.PrivateKey { return ed25519.PrivateKey(slices.Clone(k.private())) }
+func (k Key) Private() ed25519.PrivateKey {
+	if k.private == nil { // The zero Key has none.
+		return nil
+	}
+	return ed25519.PrivateKey(slices.Clone(k.private()))
+}

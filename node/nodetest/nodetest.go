@@ -185,7 +185,13 @@ type Process struct {
 func Build(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "lp2pnode")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", path, "github.com/lp2pnode/lp2pnode/cmd/lp2pnode").CombinedOutput(); err != nil {
+	const module = "github.com/lp2pnode/lp2pnode"
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", path, module+"/cmd/lp2pnode")
+	// The go.sum of your module lacks what only the command needs, so it is built in its own module if that is at hand.
+	if dir, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", module).Output(); err == nil {
+		build.Dir = strings.TrimSpace(string(dir))
+	}
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build lp2pnode: %v\n%s", err, out)
 	}
 	return path
