@@ -278,7 +278,7 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 	}
 	b.do(chromedp.Click(chromedp.CSS("#comparing summary")), chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(strings.Repeat("0", 64)))
 	b.awaitText("#compared", "The hashes differ")
-	b.awaitText("#verdict", "NOT VALID: block")
+	b.awaitText("#verdict", "NOT PROVED YET: the receipt does not lead to the block that you trust")
 	b.await(`document.querySelector("#print").closest("[hidden]")`)
 
 	txs := tip.Transactions

@@ -17,7 +17,7 @@ const (
 	forgedName     = no + "#forged_organisation"
 	badCertificate = no + "#bad_certificate"
 	beforeGenesis  = no + "#before_genesis"
-	otherHash      = no + "#other_hash"
+	otherHash      = unknown + "#other_hash"
 	otherBlock     = no + "#other_block"
 	unrecovered    = unknown + "#untrusted_recovery"
 	noReceiptYet   = unknown + "#no_receipt_yet"

@@ -51,8 +51,8 @@ func (r *report) findAnchor() {
 		r.accept(byTipHash)
 	case r.Trust != nil && *r.Trust == r.receipt.Header.Hash: // no receipt can end at the block of its record
 		r.accept(byRecordHash)
-	case r.Trust != nil:
-		r.add(NotValid, CodeOtherHash, nil)
+	case r.Trust != nil: // a hash does not show the height of its block, so it contradicts nothing
+		r.add(NotProved, CodeOtherHash, nil)
 	case node != nil && node.Block == (chain.Hash{}) && node.Behind:
 		r.add(NotProved, CodeNodeLacksBlock, nodeBehind{})
 	case node != nil && node.Block != tip.Hash:

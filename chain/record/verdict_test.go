@@ -109,6 +109,28 @@ func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 	}
 }
 
+func TestATrustedBlockThatTheReceiptDoesNotReachProvesNothing(t *testing.T) {
+	b := newBranch(params("union", "authority"), 4, sender, "a text")
+	r := b.receipt(0, 3, 1, 2, 3)
+	agreeing := &record.Node{Genesis: b.rules, Block: r.Tip.Hash, Final: true}
+	for name, o := range map[string]record.Options{
+		"alone": {}, "with a certificate": {Genesis: b.rules}, "with a node": {Node: agreeing},
+		"with another open question": {Genesis: b.rules, Current: true},
+		"with a policy":              {Policy: []byte("no policy")},
+	} {
+		o.Trust = &b.blocks[4].Hash
+		got := record.Verify(r.Canonical(), o)
+		if got.Result != record.NotProved || got.Code != record.CodeOtherHash || !got.Date.IsZero() {
+			t.Errorf("%s: got %s with the code %s and the date %s", name, got, got.Code, got.Date)
+		}
+		words := got.Summary + got.Basis
+		offersOwnHash := strings.Contains(words, r.Tip.Hash.String()) || strings.Contains(words, r.Header.Hash.String())
+		if offersOwnHash || !strings.Contains(words, "may be forged") {
+			t.Errorf("%s: want a warning, and no hash of the receipt, got %s", name, words)
+		}
+	}
+}
+
 func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 	b := newBranch(params("union", "authority"), 4, sender, "a text")
 	final, plain := b.receipt(0, 3, 1, 2, 3), b.receipt(0, 3)

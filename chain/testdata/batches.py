@@ -290,7 +290,7 @@ def verdict_on(receipt: Object, genesis: Object, options: dict[str, str]) -> str
     if min(receipt["header"]["timestamp"], tip["timestamp"]) <= genesis["timestamp"]:
         return NOT_VALID
     if options.get("trust", tip["hash"]) != tip["hash"]:
-        return NOT_VALID
+        return NOT_PROVED
     unnamed = options.get("subject") not in (None, sha256(canonical(t)).hex())  # only a node knows a name
     if "finality" not in receipt:
         return f"VALID by block {tip['height']}" if "trust" in options and not unnamed else NOT_PROVED

@@ -60,7 +60,7 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "verify @d/r --api off", exitUsage, "^NOT PROVED YET"},
 		{nil, "verify @d/r --file @d/sub/b --json", exitSuccess, `"item": "sub/b",\s+"differences": \[\s+\]`},
 		{nil, "verify @d/r --from 12D3KooWJWoaqZhDaoEFshF7Rh1bpY9ohihFhzcW6d69Lr2NASuq", exitFailure, "^NOT VALID: the record is not from"},
-		{nil, "verify @d/r --trust " + strings.Repeat("1", 64), exitFailure, `--at 1+ >> `},
+		{nil, "verify @d/r --trust " + strings.Repeat("1", 64), exitUsage, `--at 1+ >> `},
 		{nil, "verify @d/r --file @nothing", exitUsage, "nothing"},
 		{nil, `receipt extract @d/r sub\b --out @b.json`, exitSuccess, "wrote"},
 		{nil, "verify @b.json --file @d/sub/b", exitSuccess, `^VALID: .*as "sub/b", was on record`},

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -129,10 +130,15 @@ func printVerdict(out *printer, v *verdict) {
 	out.printf("\n")
 	out.row("transaction", v.Transaction)
 	printTransaction(out, &r.Transaction, v.Organisation, v.Organisation != "" || r.Writer != nil)
-	out.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
+	block, tip := fmt.Sprintf("%d, %s", v.Height, v.Block), fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash)
+	if slices.ContainsFunc(v.Findings, func(f record.Finding) bool { return f.Code == record.CodeOtherHash }) {
+		// A forged receipt would pass with either hash in the place of the trusted one.
+		block, tip = fmt.Sprint(v.Height), fmt.Sprint("block ", v.Tip.Height)
+	}
+	out.row("block", block)
 	out.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
 	out.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))
-	out.row("leads to", fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash))
+	out.row("leads to", tip)
 	if r.Tip.Signature == (chain.Signature{}) {
 		out.row("work", fmt.Sprintf("to forge both blocks takes %s hashes", v.Work))
 	}

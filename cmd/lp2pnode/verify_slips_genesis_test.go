@@ -23,8 +23,8 @@ func TestSlipWithTheGenesisIsNoVerdict(t *testing.T) {
 	d.want("verify "+genesis+" --genesis "+receipt, exitUsage, "is the receipt, so it comes first.* --genesis '?"+regexp.QuoteMeta(genesis))
 	d.want(verify+" --genesis "+receipt, exitUsage, "not a valid genesis file: .*; pass the genesis file of the chain")
 
-	// The advice works, and any other hash still contradicts the receipt.
+	// The advice works, and any other hash still gets a verdict.
 	d.want("genesis hash "+genesis, exitSuccess, "^"+hash)
 	d.want(verify+" --genesis "+genesis, exitSuccess, "^VALID")
-	d.want(verify+" --trust "+trialGenesis().String(), exitFailure, "^NOT VALID: the receipt does not lead to the block")
+	d.want(verify+" --trust "+trialGenesis().String(), exitUsage, "^NOT PROVED YET: the receipt does not lead to the block")
 }

@@ -17,11 +17,11 @@ const ranked = (result, scope, codes) => codes.split(" ").map((code) => ({ code,
 /** The order of findings. The first one decides. */
 export const PRECEDENCE = [
   ranked(NOT_VALID, "receipt", "damaged differs wrong_name wrong_subject wrong_sender unsigned forged_organisation bad_certificate"),
-  ranked(NOT_VALID, "receipt", "before_genesis other_checkpoint other_block other_hash dated_back"),
+  ranked(NOT_VALID, "receipt", "before_genesis other_checkpoint other_block dated_back"),
   ranked(NOT_VALID, "receipt", "stolen withdrawn replaced log_forked log_goes_on"),
   ranked(NOT_VALID, "items", "damaged erased wrong_name differs log_goes_on"),
 
-  ranked(NOT_PROVED, "receipt", "needs_receipt_file cannot_check"),
+  ranked(NOT_PROVED, "receipt", "other_hash needs_receipt_file cannot_check"),
   ranked(NOT_PROVED, "items", "all_erased cannot_check left_out excluded unreadable ambiguous_path line_extended log_goes_on"),
   ranked(NOT_PROVED, "receipt", "timestamp_unrecorded no_receipt_yet no_trust untrusted_recovery node_lacks_block"),
   ranked(NOT_PROVED, "receipt", "not_witnessed bad_checkpoint organisation_unproved subject_unproved status_unknown"),

@@ -68,7 +68,7 @@ function findAnchor(report, v, trusted) {
   if (contradicted) report.add(NOT_VALID, "other_block", contradicted);
   else if (trusted === tip.hash) acceptAnchor(report, v, "tipHash");
   else if (trusted === header.hash) acceptAnchor(report, v, "recordHash");
-  else if (trusted !== "") report.add(NOT_VALID, "other_hash", trusted);
+  else if (trusted !== "") report.add(NOT_PROVED, "other_hash", trusted);
   else if (blocks && (blocks.tip.hash === tip.hash || !blocks.saved && !unanswered)) compareBlocks(report, v, blocks);
   else if (unanswered && !ownGenesis) report.add(NOT_PROVED, "no_trust", unanswered);
   else if (v.final) acceptAnchor(report, v, "genesis");

@@ -166,10 +166,11 @@ function compareTip({ header, tip: { hash, height } }, chainHash, entered, chang
   const draw = () => {
     const got = readHash(field.value);
     const same = got === hash || got === header.hash;
-    result.className = got === "" || got === chainHash ? "quiet" : same ? "valid" : "invalid";
+    result.className = got === "" || got === chainHash ? "quiet" : same ? "valid" : "caution";
     result.textContent = got === "" ? (joinValue(field.value) === "" ? "" : "A hash has 64 hex digits.")
       : got === chainHash ? `That is the hash of the chain, and it is the right one. This field is for that of block ${count(height)}.`
-        : same ? "The hashes are the same." : "The hashes differ.";
+        : same ? "The hashes are the same." : `The hashes differ. If yours is that of block ${count(height)}, the receipt may be forged. `
+          + "If it is that of a later block, you need a receipt that leads there, as the details explain.";
   };
   const field = /** @type {HTMLInputElement} */ (h("input", {
     type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits", value: entered,
