@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,17 +29,37 @@ func (b *tab) recordFile(name string) {
 	b.press(name, ".record")
 }
 
+// greenIndicator is true if the indicator in the header has the colour of a link.
+const greenIndicator = `getComputedStyle(document.querySelector("#connection"), "::before").backgroundColor
+	=== getComputedStyle(document.querySelector("footer a")).color`
+
+func TestMarginIsSpentAsSoonAsAValidatorLeavesAnIdleLedger(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	nodes := startLedger(t)
+	b.open(nodes[0].url + "/")
+	b.awaitText("#margin", "1 of them may fail")
+	nodes[3].stop()
+	// This is the first screen on which west is not online.
+	got := eval[[]string](b, `new Promise((done) => setInterval(() => {
+		const texts = ["#members tbody tr:last-child .light", "#working", "#margin", "#health b"].map((s) => document.querySelector(s).innerText);
+		if (texts[0] !== "online") done(texts);
+	}, 10))`)
+	want := []string{"3 of 4", "They are a quorum, but no more may fail.", "Recording works, although west is offline."}
+	if !slices.Equal(got[1:], want) {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
 func TestClerkGetsOneSentenceWithOneAndWithTwoValidatorsOff(t *testing.T) {
 	b := openTab(t, phoneWidth, phoneHeight)
 	nodes := startLedger(t)
 	north, south, west := nodes[0], nodes[2], nodes[3]
 	north.receipt(north.order(northAdmin, chain.AddWriterOrder(north.Rules().SignWriterRequest("north", seedOf(clerk)))).ID())
 	b.openAsClerk(north.url + "/#/records")
+	b.await(greenIndicator)
 
 	west.stop()
-	stop := north.keepRecording(1) // the votes of the others show that west is away
 	b.requireOneSentence("Recording works, although west is offline.")
-	north.newestOf(stop())
 	b.recordFile("Contract 17.pdf")
 	b.awaitRow("Contract 17.pdf", "recorded")
 	b.awaitText(rowOf("Contract 17.pdf"), "On record in a block dated ") // Its proof has a later time.
@@ -56,6 +77,9 @@ func TestClerkGetsOneSentenceWithOneAndWithTwoValidatorsOff(t *testing.T) {
 	b.requireOneSentence("Recording is paused because south and west are offline, but new records are kept and will be completed.")
 	b.await(fmt.Sprintf(`document.querySelector(%s).innerText.trim() === %s`, quote(rowOf("Minutes.pdf")+" .body"),
 		quote("Waiting, because south and west are offline. It will be completed automatically, so you need not record it again.")))
+	if word := eval[string](b, `document.querySelector("#connection").innerText`); word != "paused" || eval[bool](b, greenIndicator) {
+		t.Errorf("beside the outage, the header says %q, or is green", word)
+	}
 	b.checkWords("two-off-records")
 	b.view("#/network")
 	b.awaitText("#working", "2 of 4")

@@ -89,6 +89,26 @@ func TestLinkOfOpenWorksOnceAndABadLinkSignsNobodyOut(t *testing.T) {
 	b.awaitText("#connection", "live")
 }
 
+func TestLinkOfAReaderOpensTheRecordsAndThatOfTheOperatorTheLedger(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	n := newOffice(t, func(p *chain.Params) { p.Allocations[defaults.ClosedMark] = 0 })
+	const records = "Check or record a document"
+	for i, visit := range []struct{ link, heading string }{{"token", records}, {"", records}, {"once", "Ledger"}, {"", "Ledger"}} {
+		url := n.url + "/?visit=" + itoa(i)
+		if visit.link != "" {
+			secret, _, err := token.SetOf(n).Add(visit.link, visit.link == "once")
+			if err != nil {
+				t.Fatal(err)
+			}
+			url += "#" + visit.link + "=" + secret
+		}
+		b.open(url)
+		if got := eval[string](b, `document.querySelector("h1").textContent`); got != visit.heading {
+			t.Errorf("%s opens %q, want %q", url, got, visit.heading)
+		}
+	}
+}
+
 // TestClerkOfAFoundedLedgerRecordsBehindAToken also revokes the token while a record is on its way.
 func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)

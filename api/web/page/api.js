@@ -42,7 +42,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   standing: import("./standing.js").Standing}} RecordEntry
  * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string, behind_code?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
- *   missing?: string, contradicts?: boolean, conflicting_blocks?: string, organisation?: string}} Validator
+ *   missing?: string, contradicts?: boolean, conflicting_blocks?: string, organisation?: string,
+ *   disconnected?: string}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,

@@ -39,7 +39,7 @@ export function problems(st, validators) {
     const who = "validator " + nameOf(validator);
     if (state === "equivocated") add("validator_contradicts", `${who} has equivocated`, "contact its operator");
     if (state === "missing") add("validator_missing", `${who} is missing: ${validator.missing}`, "contact its operator");
-    if (state === "away") add(undefined, `${who} is not connected, and has not taken part in the latest votes`);
+    if (state === "away") add(undefined, `${who} is not connected, and its votes do not arrive through other nodes either`);
   }
   return [...failed, ...warnings].map(problemOf);
 }
@@ -95,6 +95,18 @@ function summaryOf(st, validators) {
   }
   const isCalm = recording === "ended" && !st.problems?.length;
   return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words), details] };
+}
+
+/**
+ * Returns the word and the class of the indicator in the header while the page is connected. The header stays on the
+ * screen when the summary has scrolled away, so the indicator is green only if nothing is wrong.
+ * @param {Status} st @param {Validators | null} validators
+ */
+export function indicatorOf(st, validators) {
+  const { recording, words } = impactOf(st, validators);
+  if (recording === "paused") return { word: "paused", tone: "wrong" };
+  if (recording === "ended") return { word: "ended", tone: "" };
+  return { word: "live", tone: words === "" ? "live" : "busy" };
 }
 
 const NO_ANSWER = "This node does not answer, so you cannot check or record documents here until it is back.";

@@ -80,8 +80,7 @@ function describeAbsent(absent) {
 function absenceOf(all, codes, isCutOff) {
   const real = all.filter(({ state }) => state !== "keyless");
   const leavesQuorum = (/** @type {ValidatorState[]} */ absent) => isQuorum(powerOf(real) - powerOf(absent), all);
-  const silent = real.filter(({ validator, state }) =>
-    validator.missing || state === "away" || state === "silent" || validator.own && codes.has("signer_failing"));
+  const silent = real.filter(({ validator, state }) => validator.missing || state === "away" || state === "silent");
   const blamesConnections = isCutOff && (codes.has("no_peers") || leavesQuorum(silent));
   const absent = real.filter((v) => silent.includes(v) || blamesConnections && !v.validator.connected);
   return { absent, isShort: absent.length > 0 && !leavesQuorum(absent) };
@@ -142,7 +141,7 @@ export function impactOf(st, validators) {
     const rest = st.problems?.length ? "this node needs its operator’s attention" : "its records can still be checked";
     return { recording: "ended", words: `This ledger ended on ${clock(st.ended.timestamp).split(" ")[0]}, and ${rest}.` };
   }
-  const all = statesOf(validators);
+  const all = statesOf(validators, st);
   const codes = new Set([...st.problems ?? [], ...st.warnings ?? []].map((c) => c.code));
   if (st.cut_off) codes.add(st.cut_off_code);
   if (codes.has("organisation_removed")) { // it explains why the node is cut off, and waiting does not help

@@ -5,6 +5,7 @@ import { get, nodeTime } from "./api.js";
 import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, bytes, clock, count, duration, nodeName, plural, recordSummary, short } from "./format.js";
 import { hasOverdueBlock, isOverdue } from "./history.js";
+import { impactOf } from "./impact.js";
 import { howToJoin } from "./join.js";
 import { memberNames, membersOf, memberTable } from "./members.js";
 import { nodeBalance } from "./nodecoins.js";
@@ -118,13 +119,15 @@ function validatorSummary() {
   const numbers = h("div", {});
   const margin = h("p", { id: "margin", role: "status" });
   const bar = h("div", {});
-  const draw = (/** @type {import("./api.js").Validators | null} */ all, /** @type {Status} */ { cut_off: cutOff }) => {
+  const draw = (/** @type {import("./api.js").Validators | null} */ all, /** @type {Status} */ status) => {
     if (!all) return setText(margin, "This node cannot list the validators now.");
-    const states = statesOf(all);
+    const cutOff = status.cut_off;
+    const isPaused = impactOf(status, all).recording === "paused";
+    const states = statesOf(all, status);
     // A node that is cut off cannot know which of the others work.
     const counted = states.filter(({ validator, state }) => cutOff ? validator.connected : state === "working");
     const real = states.filter(({ state }) => state !== "keyless");
-    const { tone, words } = describeMargin(states, { conflict: all.conflict, cutOff });
+    const { tone, words } = describeMargin(states, { conflict: all.conflict, cutOff, isPaused });
     update(numbers,
       h("p", { class: "over" }, cutOff ? "Validators within reach" : "Validators at work"),
       h("p", { class: "big", id: "working" }, count(counted.length), h("span", {}, ` of ${count(real.length)}`)));
@@ -184,7 +187,7 @@ export async function show({ live, params }, main, _args, signal) {
     const { status } = live;
     if (!status) return;
     validators.draw(live.validators, status);
-    update(members, memberTable(membersOf(statesOf(live.validators), register)));
+    update(members, memberTable(membersOf(statesOf(live.validators, status), register)));
     update(facts, ledgerFacts(status));
     update(join, howToJoin(live, params));
   };

@@ -138,8 +138,18 @@ export class Live extends EventTarget {
     this.setConnected(true);
     if (event === "start") return;
     if (event === "final" && this.status) this.status.final = data;
+    if (event === "peer") this.notePeer(data);
     this.follow(event, data);
     this.emit(event, data);
+  }
+
+  /**
+   * Fetches the status at once if a validator has come or gone, because that changes the margin of the quorum.
+   * @param {import("./api.js").Peer} peer
+   */
+  notePeer({ id, state }) {
+    const validator = this.validators?.validators.find((v) => v.address === id);
+    if (validator && validator.connected !== (state === "connected")) this.poll();
   }
 
   /** @param {boolean} now */

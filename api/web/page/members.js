@@ -14,6 +14,7 @@ import { nameOf } from "./validators.js";
 
 const STATES = {
   working: { label: "online", tone: "good" },
+  unheard: { label: "not heard from yet", tone: "" },
   away: { label: "not connected", tone: "busy" },
   missing: { label: "missing", tone: "wrong" },
   silent: { label: "does not vote", tone: "wrong" },
@@ -51,8 +52,8 @@ export function membersOf(validators, register) {
 
 /** @param {ValidatorState} node */
 function stateCell({ validator, state }) {
-  const isIndirect = state === "working" && !validator.connected; // its votes may come through other peers
-  const { label, tone } = isIndirect ? { label: "not connected", tone: "" } : STATES[state];
+  const isIndirect = state === "working" && !validator.connected;
+  const { label, tone } = isIndirect ? { label: "votes through others", tone: "" } : STATES[state];
   return h("span", { "data-state": state },
     h("span", { class: "light " + tone }, label),
     validator.conflicting_blocks && h("small", { class: "wrong" }, "signs conflicting blocks"),

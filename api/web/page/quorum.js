@@ -2,7 +2,7 @@
 
 import { h, s } from "./dom.js";
 import { count } from "./format.js";
-import { isQuorum, nameOf, namesOf, powerOf } from "./validators.js";
+import { isQuorum, namesOf, powerOf } from "./validators.js";
 
 /** @typedef {import("./validators.js").ValidatorState} ValidatorState */
 
@@ -21,17 +21,18 @@ function marginOf(all) {
 
 /**
  * Returns the margin in a sentence, and the class that colours it. Only impact.js says whether recording is paused.
- * @param {ValidatorState[]} all @param {{conflict?: string, cutOff?: string}} node what the node says about itself
+ * @param {ValidatorState[]} all
+ * @param {{conflict?: string, cutOff?: string, isPaused?: boolean}} node what the node says about itself
  */
-export function describeMargin(all, { conflict, cutOff }) {
+export function describeMargin(all, { conflict, cutOff, isPaused }) {
   const { mayFail, working, needed } = marginOf(all);
   const tone = all.every(({ state }) => state === "working" || state === "keyless") ? "good" : "busy";
   if (conflict) return { tone: "wrong", words: "Nothing becomes final any more." };
   if (cutOff) return { tone: "wrong", words: "This node reaches too few of the others." };
-  if (mayFail < 0) return { tone: "wrong", words: "Too few of them are at work for a quorum." };
-  // A validator counts as working for a while after it has stopped, so the margin may be spent already.
-  const unseen = working.find(({ validator }) => !validator.connected && !validator.own);
-  if (mayFail > 0 && unseen) return { tone: "busy", words: `${count(mayFail)} may fail without stopping the ledger, but ${nameOf(unseen.validator)} is not connected.` };
+  const unheard = all.filter(({ state }) => state === "unheard");
+  if (!isQuorum(powerOf(working) + powerOf(unheard), all)) return { tone: "wrong", words: "Too few of them are at work for a quorum." };
+  if (mayFail < 0) return { tone, words: `This node has not heard from ${namesOf(unheard)} yet, so it cannot tell how many may fail.` };
+  if (isPaused) return { tone: "busy", words: "They seem to be a quorum, but no record is completed here." };
   if (mayFail > 0) return { tone, words: `${count(mayFail)} ${tone === "good" ? "of them" : "more"} may fail without stopping the ledger.` };
   if (needed.length < working.length) return { tone, words: `The ledger depends on ${namesOf(needed)}.` };
   return { tone, words: `They are a quorum, but ${tone === "good" ? "none" : "no more"} may fail.` };

@@ -14,8 +14,8 @@ let asking = false;
 let unsaved = ""; // the token, if the browser keeps nothing
 
 /** Returns the name in the storage. A proxy may serve several nodes below different paths. */
-function storageName() {
-  return "lp2pnode.token " + new URL(".", location.href).pathname;
+function storageName(item = "token") {
+  return `lp2pnode.${item} ${new URL(".", location.href).pathname}`;
 }
 
 /** Returns the token of this browser, or "". */
@@ -27,9 +27,16 @@ export function readingToken() {
   }
 }
 
-/** @param {string} token */
-function keepToken(token) {
+/** Reports whether this browser has signed in with a token that was made for a reader, and not by lp2pnode open. */
+export function isReader() {
+  return localStorage.getItem(storageName("reader")) !== null;
+}
+
+/** @param {string} token @param {boolean} isForReader */
+function keepToken(token, isForReader) {
   try {
+    if (isForReader) localStorage.setItem(storageName("reader"), "1");
+    else localStorage.removeItem(storageName("reader"));
     localStorage.setItem(storageName(), token);
   } catch {
     unsaved = token;
@@ -67,7 +74,7 @@ async function signIn(kind, token) {
       : fetch("./v1/genesis", { headers: { [HEADER]: token } }));
     const body = await response.json();
     if (!response.ok) return `The node refuses: ${body.detail}.`;
-    keepToken(kind === "once" ? body.token : token);
+    keepToken(kind === "once" ? body.token : token, kind !== "once");
     return "";
   } catch {
     return "The node does not answer. Try again.";

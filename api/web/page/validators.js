@@ -4,12 +4,13 @@ import { count, short } from "./format.js";
 
 /**
  * @typedef {import("./api.js").Validator} Validator
- * @typedef {"working" | "away" | "missing" | "silent" | "equivocated" | "keyless"} State
+ * @typedef {"working" | "unheard" | "away" | "missing" | "silent" | "equivocated" | "keyless"} State
  * @typedef {{validator: Validator, state: State}} ValidatorState
  */
 
 // The node calls a validator missing only after a minute. Until then, one that has left is "away".
 const AWAY_MS = 10_000;
+const IN_FLIGHT_MS = 2000; // the last votes of a validator that has stopped may still arrive through other peers
 const NAMED = 4; // validators that a sentence names at most
 
 /** Validators end a ledger by electing this address, which has no key. Its power counts, but it is nobody's node. */
@@ -46,21 +47,26 @@ function lastVote(v) {
 }
 
 /**
- * Returns the validators with their states. Nobody votes on an idle chain, and votes come through other peers too, so
- * neither an old vote nor a missing connection shows anything by itself.
- * @param {import("./api.js").Validators | null} all
+ * Returns the validators with their states. Votes come through other peers too, so a validator without a connection works
+ * if it has voted since the connection ended, and keeps up with the others. Nobody votes on an idle chain, so the age of
+ * a vote shows nothing by itself. A validator is "unheard" while the node has no sign either way.
+ * @param {import("./api.js").Validators | null} all @param {import("./api.js").Status | null} [status]
  * @returns {ValidatorState[]}
  */
-export function statesOf(all) {
+export function statesOf(all, status) {
   if (!all) return [];
+  const cannotSign = [...status?.problems ?? [], ...status?.warnings ?? []].some(({ code }) => code === "signer_failing");
   const newest = Math.max(...all.validators.map(lastVote));
   /** @type {(v: Validator) => State} */
   const stateOf = (v) => {
     if (v.address === END) return "keyless";
     if (v.contradicts) return "equivocated";
     if (v.missing) return "missing";
-    if (v.own && all.silent) return "silent";
-    return !v.connected && newest - lastVote(v) > AWAY_MS ? "away" : "working";
+    if (v.own && (all.silent || cannotSign)) return "silent";
+    if (v.connected) return "working";
+    const hasLeft = v.disconnected !== undefined && lastVote(v) < Date.parse(v.disconnected) + IN_FLIGHT_MS;
+    if (hasLeft || newest - lastVote(v) > AWAY_MS) return "away";
+    return v.last_vote ? "working" : "unheard";
   };
   return all.validators.map((validator) => ({ validator, state: stateOf(validator) }));
 }

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { addressOf } from "../page/address.js";
-import { problems } from "../page/health.js";
+import { indicatorOf, problems } from "../page/health.js";
 import { impactOf } from "../page/impact.js";
 import { membersOf } from "../page/members.js";
 import { describeMargin } from "../page/quorum.js";
@@ -97,6 +97,21 @@ test("each code in the manual gets one sentence without the operator's terms", (
     assert.match(words, /^[A-Z][^.]{20,110}\.$/, JSON.stringify(st));
     assert.doesNotMatch(words, /a text|lp2pnode|--|peer/);
     assert.notEqual(words, unknown, JSON.stringify(st));
+  }
+});
+
+test("the indicator in the header is green only if nothing is wrong", () => {
+  for (const [st, all, word, tone] of [
+    [status([]), ALL_UP, "live", "live"],
+    [status([]), null, "live", "live"],
+    [status([]), validators(OWN, {}, {}, OFF), "live", "busy"],
+    [status(["catching_up"]), ALL_UP, "live", "busy"],
+    [status([], ["organisation_removed"]), ALL_UP, "live", "busy"],
+    [status(["validators_missing"]), TWO_OFF, "paused", "wrong"],
+    [status(["writes_paused"]), null, "paused", "wrong"],
+    [{ ...status([]), ended: { timestamp: 0 } }, ALL_UP, "ended", ""],
+  ]) {
+    assert.deepEqual(indicatorOf(st, all), { word, tone });
   }
 });
 

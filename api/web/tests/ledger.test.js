@@ -22,6 +22,9 @@ function validators(...fields) {
 }
 
 const MISSING = { missing: "it has left", connected: false };
+const time = (/** @type {number} */ seconds) => new Date(seconds * 1000).toISOString();
+const LEFT = { connected: false, disconnected: time(100), last_vote: time(99) };
+const UNHEARD = { connected: false };
 
 test("the margin counts power, and assumes that the strongest validators fail", () => {
   for (const [all, tone, words] of [
@@ -31,7 +34,12 @@ test("the margin counts power, and assumes that the strongest validators fail", 
     [validators({}, {}, {}, {}, {}, {}), "good", "1 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, {}), "good", "2 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, MISSING), "busy", "1 more may fail without stopping the ledger."],
-    [validators({}, {}, {}, { connected: false }), "busy", "1 may fail without stopping the ledger, but d is not connected."],
+    [validators({}, {}, {}, LEFT), "busy", "They are a quorum, but no more may fail."],
+    [validators({}, {}, {}, UNHEARD), "busy", "They are a quorum, but no more may fail."],
+    [validators({}, {}, {}, { ...LEFT, last_vote: time(110) }), "good", "1 of them may fail without stopping the ledger."],
+    [validators({}, {}, {}, {}, {}, {}, LEFT), "busy", "1 more may fail without stopping the ledger."],
+    [validators({}, {}, LEFT, LEFT), "wrong", "Too few of them are at work for a quorum."],
+    [validators({}, {}, UNHEARD, UNHEARD), "busy", "This node has not heard from c and d yet, so it cannot tell how many may fail."],
     [validators({}, {}, {}, MISSING), "busy", "They are a quorum, but no more may fail."],
     [validators({}, {}, {}, { contradicts: true }), "busy", "They are a quorum, but no more may fail."],
     [validators({}, {}, MISSING, MISSING), "wrong", "Too few of them are at work for a quorum."],
@@ -43,13 +51,17 @@ test("the margin counts power, and assumes that the strongest validators fail", 
   const healthy = statesOf(validators({}, {}, {}, {}));
   assert.equal(describeMargin(healthy, { cutOff: "it has no peers" }).tone, "wrong");
   assert.equal(describeMargin(healthy, { conflict: "two final blocks" }).tone, "wrong");
+  assert.doesNotMatch(describeMargin(healthy, { isPaused: true }).words, /may fail/);
+  const unsigned = statesOf(validators({ own: true }, {}, {}, {}), { problems: [{ code: "signer_failing" }] });
+  assert.equal(describeMargin(unsigned, {}).words, "They are a quorum, but no more may fail.");
 });
 
-test("a validator that is not connected is away only if others have voted without it", () => {
-  const at = (/** @type {number} */ seconds, connected = false) => ({ connected, last_vote: new Date(seconds * 1000).toISOString() });
+test("a validator that is not connected works only while its votes arrive through others", () => {
+  const at = (/** @type {number} */ seconds, connected = false) => ({ connected, last_vote: time(seconds) });
   const states = (/** @type {any} */ all) => statesOf(all).map(({ state }) => state).join();
   assert.equal(states(validators(at(100, true), at(99), at(80), at(80, true))), "working,working,away,working");
-  assert.equal(states(validators({}, { connected: false })), "working,working");
+  assert.equal(states(validators({}, UNHEARD, { ...UNHEARD, disconnected: time(100) })), "working,unheard,away");
+  assert.equal(states(validators(LEFT, { ...LEFT, last_vote: time(101) }, { ...LEFT, last_vote: time(103) })), "away,away,working");
   assert.equal(states({ ...validators({ own: true }, {}), silent: "it has lost its votes" }), "silent,working");
 });
 
