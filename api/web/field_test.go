@@ -2,7 +2,6 @@ package web_test
 
 import (
 	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -39,9 +38,7 @@ func newOffice(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 // openAsClerk opens the page with the clerk's key.
 func (b *tab) openAsClerk(url string) {
 	b.t.Helper()
-	key, _ := keyOf(clerk)
-	exported := base64.StdEncoding.EncodeToString(append([]byte{8, 1, 0x12, 0x40}, key...))
-	b.beforeEachPage(fmt.Sprintf(`if (location.protocol === "http:") localStorage.setItem("lp2pnode.key", %q)`, exported))
+	b.beforeEachPage(fmt.Sprintf(`if (location.protocol === "http:") localStorage.setItem("lp2pnode.key", %q)`, exportedSeed(clerk)))
 	b.open(url)
 	b.await(`document.querySelector(".tray.writing")`)
 }

@@ -27,11 +27,14 @@ const firstNodeKey = 40 // the seed of north's node key in startLedger; the othe
 
 // startLedger starts a validator for each of the founders, and has them adopt rules 2. The administrator of founder i has
 // the seed i+1.
-func startLedger(t *testing.T) (nodes []*liveNode) {
+func startLedger(t *testing.T, changes ...func(*chain.Params)) (nodes []*liveNode) {
 	t.Helper()
 	p := consortiumParams()
 	p.ChainID = "union"
 	p.Organisations = map[string]chain.Address{}
+	for _, change := range changes {
+		change(&p)
+	}
 	var configs []node.Config
 	for i, name := range founders {
 		key, address := keyOf(firstNodeKey + byte(i))

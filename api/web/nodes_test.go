@@ -77,7 +77,8 @@ type liveNode struct {
 	url string
 	run func() // starts the node once
 
-	stop func() // ends it before the test does
+	stop func()      // ends it before the test does
+	cfg  node.Config // opens it again after stop
 
 	api  *server
 	down atomic.Bool // the API does not answer
@@ -120,7 +121,7 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 	}
 	n := nodetest.Open(t, cfg)
 	s := api.New(n, api.Config{})
-	l := &liveNode{Node: n, t: t}
+	l := &liveNode{Node: n, t: t, cfg: cfg}
 	l.api = newServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		missing := l.missing.Load()
 		if l.down.Load() || missing != nil && *missing == r.URL.Path && l.missing.CompareAndSwap(missing, nil) {
@@ -139,6 +140,14 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 		t.Cleanup(l.api.stop) // before the node stops
 	})
 	return l
+}
+
+// restarted starts a node that has stopped again, at new addresses.
+func (n *liveNode) restarted() *liveNode {
+	n.t.Helper()
+	again := openNode(n.t, n.cfg)
+	again.run()
+	return again
 }
 
 // cluster returns running nodes that all know the first one.

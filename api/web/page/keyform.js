@@ -35,6 +35,16 @@ export function exportOffer(key) {
 }
 
 /**
+ * Returns a warning if the key of this browser is an administration key, or is proposed as one.
+ * @param {import("./api.js").Writer | undefined} writer
+ */
+export function administrationKeyWarning(writer) {
+  return (writer?.state === "administrator" || writer?.state === "proposed") && h("p", { class: "caution", id: "adminwarning" },
+    `This is an administration key of ${writer.organisation}, and this browser stores it unencrypted. Make sure that you have a copy, `,
+    "delete it under “Your key” in Records, and use a key of your own. Admitting and revoking writers needs no stored key.");
+}
+
+/**
  * Lets the user create or import a key, and then calls redraw.
  * @param {() => void} redraw @param {string} [why] the user needs a key
  */

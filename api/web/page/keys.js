@@ -45,11 +45,19 @@ export function readKey(text) {
     throw new Error("This is not a key. Paste the line that `lp2pnode key export --no-passphrase` prints.");
   }
   if (bytes.length !== 68 || !sameBytes(bytes.slice(0, 4), LIBP2P)) {
-    throw new Error("This is not an Ed25519 key in libp2p’s format.");
+    throw new Error("This is not an Ed25519 key in libp2p’s format. Paste the line that `lp2pnode key export --no-passphrase` prints.");
   }
   const key = keyOfSeed(bytes.slice(4, 36));
   if (!sameBytes(key.public, bytes.slice(36))) throw new Error("The key is damaged: its public key does not match.");
   return key;
+}
+
+/**
+ * Reports whether a text has an exported key in it, which has to stay out of storage and requests.
+ * @param {string} text
+ */
+export function containsKey(text) {
+  return /CAESQ[A-Za-z0-9+/]{40}/.test(joinValue(text)); // LIBP2P and most of the seed
 }
 
 /** @param {Key} key */
