@@ -257,7 +257,7 @@ func (b *tab) saveWindow(name string) {
 	write(b.t, filepath.Join(os.Getenv("LP2P_SCREENS"), name+".png"), png)
 }
 
-// TestScreensOfRecords saves the pictures of the view Records that the manual has.
+// TestScreensOfRecords saves the pictures of the view Records and of the administrator's form that the manual has.
 func TestScreensOfRecords(t *testing.T) {
 	if os.Getenv("LP2P_SCREENS") == "" {
 		t.Skip("LP2P_SCREENS names no directory for the pictures")
@@ -288,4 +288,12 @@ func TestScreensOfRecords(t *testing.T) {
 	b.drop("#findfile", filepath.Join(files, "altered", signed), filepath.Join(files, "receipt.json"))
 	b.awaitText("#verdict", "NOT VALID")
 	b.saveWindow("page-phone")
+
+	b.do(chromedp.EmulateViewport(phoneWidth, 1100))
+	b.view("#/organisations/north")
+	b.paste("#writerline", n.requestLine(secondWriter))
+	b.awaitText("#order h2", "Admit")
+	b.paste("#holder", "Anna")
+	b.paste("#adminkey", exportedSeed(northAdmin))
+	b.saveWindow("page-administration")
 }
