@@ -10,7 +10,9 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
- *   ended?: Cursor & {timestamp: number}}} Status
+ *   ended?: Cursor & {timestamp: number}, votes?: Vote[]}} Status
+ * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string}} Vote
+ *   one with decided_at has passed in a block that is not final yet
  * @typedef {{bytes: number, growth_per_day: number, days_left?: number,
  *   organisations?: {name: string, share: number}[]}} StoreUsage
  * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check
@@ -51,7 +53,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer
  * @typedef {{name: string, administrator?: string}} Organisation a removed one has no administrator
  * @typedef {{voter: string, organisation: string, administrator?: string}} Proposal
- * @typedef {{organisations: Organisation[], proposals: Proposal[]}} Organisations
+ * @typedef {{organisations: Organisation[], proposals: Proposal[], decided?: Vote[]}} Organisations
  */
 
 /** What the page says in place of a denial by a node that is behind. */

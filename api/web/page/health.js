@@ -1,7 +1,7 @@
 // The summary above every view: one sentence for the reader, and the diagnosis for the operator under Details.
 
 import { h, update } from "./dom.js";
-import { bytes, plural } from "./format.js";
+import { bytes, count, plural } from "./format.js";
 import { impactOf } from "./impact.js";
 import { nameOf, statesOf } from "./validators.js";
 
@@ -12,7 +12,7 @@ import { nameOf, statesOf } from "./validators.js";
  */
 
 /** @param {string} text */
-function sentence(text) {
+export function sentence(text) {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
 }
 
@@ -70,6 +70,9 @@ function diagnosis(st, validators) {
   for (const vote of st.waiting_votes ?? []) {
     items.push(h("li", { class: "vote" }, sentence(vote.detail), " ", advice(sentence(vote.fix || ""))));
   }
+  for (const vote of st.votes ?? []) {
+    if (!vote.waiting) items.push(h("li", { class: "vote" }, sentence(vote.detail)));
+  }
   return items;
 }
 
@@ -82,6 +85,18 @@ function headline(words, rest) {
 }
 
 /**
+ * Returns a sentence about the most pressing vote, or "" if there is none.
+ * @param {Status} st
+ */
+function voteSummary({ votes = [], waiting_votes: waiting = [] }) {
+  const decided = votes.find((vote) => vote.decided_at);
+  if (decided) return `The validators have decided to ${decided.goal}, but that is not final yet.`;
+  if (waiting.length > 0) return "A vote waits for this node’s operator.";
+  if (votes.length > 1) return `${count(votes.length)} votes of the validators are open.`;
+  return votes.length === 1 ? `The validators are voting on whether to ${votes[0].goal}.` : "";
+}
+
+/**
  * Returns the summary, and the class that colours it.
  * @param {Status} st @param {Validators | null} validators
  */
@@ -90,11 +105,13 @@ function summaryOf(st, validators) {
   const items = diagnosis(st, validators);
   const details = items.length > 0 && h("details", {}, h("summary", {}, "Details"), h("ul", {}, items));
   if (words === "") {
-    const rest = st.waiting_votes?.length ? "A vote waits for this node’s operator." : nodeSummary(st);
-    return { tone: details ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", rest), details] };
+    // A vote never expires, so an open one that asks nothing of this node does not colour every view.
+    const isPressing = st.waiting_votes?.length || st.votes?.some((vote) => vote.decided_at);
+    return { tone: isPressing ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", voteSummary(st) || nodeSummary(st)), details] };
   }
+  const isDeciding = st.votes?.some((vote) => vote.decided_at && vote.kind !== "end"); // the words tell of the end
   const isCalm = recording === "ended" && !st.problems?.length;
-  return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words), details] };
+  return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words, isDeciding ? voteSummary(st) : ""), details] };
 }
 
 /**

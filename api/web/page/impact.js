@@ -10,7 +10,7 @@ import { isQuorum, namesOf, powerOf, statesOf } from "./validators.js";
  * @typedef {object} Impact
  * @property {"works" | "doubtful" | "paused" | "ended"} recording
  * @property {string} words the sentence, or "" if nothing is wrong
- * @property {string} [cause] why records wait, as a clause; only while recording is paused
+ * @property {string} [cause] why records wait, as a clause; only while recording is paused, and will resume
  */
 
 /** These faults keep one node from recording, whatever the others do. The first one that holds is named. */
@@ -148,6 +148,10 @@ export function impactOf(st, validators) {
     return { recording: "doubtful", words: "The validators have removed this node’s organisation, whose keys cannot record any more." };
   }
   const outage = outageOf(st, all, codes);
+  if (st.votes?.some((vote) => vote.kind === "end" && vote.decided_at)) { // no record after that vote will be completed
+    const words = `The validators have decided to end this ledger, so it takes no new records, but that is not final yet${outage ? ", because " + outage.cause : ""}.`;
+    return { recording: "paused", words };
+  }
   if (outage) return outage;
   const doubt = doubtOf(st, all, codes);
   if (doubt) return { recording: "doubtful", words: doubt };

@@ -205,4 +205,5 @@ export async function show({ live, params }, main, _args, signal) {
   live.on("status", draw, signal);
   live.on("status", drawRate, signal);
   for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0 || balance) refreshAccounts(); }, signal);
+  live.on("status", () => { if (register?.decided) refreshAccounts(); }, signal);
 }

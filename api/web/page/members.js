@@ -8,8 +8,9 @@ import { nameOf } from "./validators.js";
 
 /**
  * @typedef {import("./validators.js").ValidatorState} ValidatorState
- * @typedef {{name: string, admission?: "admitted" | "proposed" | "removed", node?: ValidatorState}} Member
- *   admission is that of its organisation, and node is its validator; a member has at least one of them
+ * @typedef {{name: string, admission?: "admitted" | "proposed" | "removed", isDeciding?: boolean, node?: ValidatorState}} Member
+ *   admission is that of its organisation, and node is its validator; a member has at least one of them. isDeciding is
+ *   set while the last vote on its organisation is not final
  */
 
 const STATES = {
@@ -36,7 +37,8 @@ export function membersOf(validators, register) {
     if (administrator) organisations.set(name, { name, admission: "proposed" });
   }
   for (const { name, administrator } of register?.organisations ?? []) {
-    organisations.set(name, { name, admission: administrator ? "admitted" : "removed" });
+    const isDeciding = register?.decided?.some((vote) => vote.organisation === name);
+    organisations.set(name, { name, admission: administrator ? "admitted" : "removed", isDeciding });
   }
   const members = [...organisations.values()];
   const isFounder = (/** @type {ValidatorState} */ node) => Number(Boolean(node.validator.organisation));
@@ -92,7 +94,8 @@ export function memberTable(members) {
     columns.push(["Power", ({ node }) => node ? `${Number((100 * node.validator.power / total).toPrecision(2))}\u202f%` : ""]);
   }
   if (members.some((m) => m.admission)) {
-    columns.push(["Organisation", ({ admission }) => admission ? h("span", { class: admission }, ADMISSIONS[admission]) : none()]);
+    columns.push(["Organisation", ({ admission, isDeciding }) => !admission ? none()
+      : h("span", { class: !isDeciding && admission }, ADMISSIONS[admission], isDeciding && h("small", {}, "not final yet"))]);
   }
   return table("Members", columns.map(([head]) => head), members.map((m) => columns.map(([, cell]) => cell(m))));
 }

@@ -129,6 +129,15 @@ test("a ledger that has ended raises no alarm about validators", () => {
   assert.match(impactOf({ ...st, ...status(["store_damaged"]) }, all).words, /ended on 2031-01-09, and this node needs/);
 });
 
+test("no record is promised once the validators have decided to end the ledger", () => {
+  const votes = [{ kind: "end", decided_at: 12 }];
+  const decided = "The validators have decided to end this ledger, so it takes no new records, but that is not final yet";
+  assert.deepEqual(impactOf({ ...status([]), votes }, ALL_UP), { recording: "paused", words: decided + "." });
+  assert.deepEqual(impactOf({ ...status(["validators_missing"]), votes }, TWO_OFF),
+    { recording: "paused", words: decided + ", because south and west are offline." });
+  assert.equal(impactOf({ ...status([]), votes: [{ kind: "end" }, { kind: "validator", decided_at: 12 }] }, ALL_UP).words, "");
+});
+
 test("the keyless validator is no member, but its power counts", () => {
   assert.equal(END, addressOf(createHash("sha256").update("lp2p end of ledger").digest()));
   const keyless = { ...OFF, address: END, organisation: "", name: "" };
