@@ -66,6 +66,7 @@ func TestValidatorsEndTheirLedger(t *testing.T) {
 	}
 	d.want("chain end test --json", exitSuccess, `^\{\s*"ended".*`+last.Hash.String())
 	d.want("status", exitSuccess, `ended +on [-0-9]+ with block \d+`)
+	d.want("validator withdraw", exitSuccess, "nothing to withdraw.*have ended the ledger with block")
 	d.want("status --ready", exitSuccess, "an ended ledger needs none")
 	d.want("validator list", exitSuccess, "keyless validator.*have ended the ledger with block")
 	d.want("doctor", exitSuccess, "ledger +ok +the validators have ended this ledger")

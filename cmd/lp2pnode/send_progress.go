@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -25,6 +26,9 @@ type sendProgress struct {
 	changed time.Time // when last did
 	noted   time.Time // when the counts were printed without a terminal
 	delayed bool      // a reason for a delay was shown since the last change
+
+	voter     chain.Address // who sends a validator's order, until a decision was shown; otherwise ""
+	askedVote time.Time     // when noteDecision last asked the node
 }
 
 // watch runs a call of client.Sender with the options of the command, and shows its progress.
@@ -33,6 +37,10 @@ func (s *sender) watch(ctx context.Context, total int, call func(context.Context
 	defer stop(nil)
 	view := &sendProgress{waiter: newWaiter(s.keys.cli, s.node, chain.Hash{}), total: total, verbose: s.wait, changed: time.Now(), noted: time.Now()}
 	view.final, view.line.task = len(s.rules.Params.Validators) > 0, "recording"
+	if s.asNode {
+		view.voter = s.key.Address()
+		view.askedVote = time.Now()
+	}
 	defer view.line.end()
 	waits := s.wait || s.waitBriefly && view.final && 3*s.rules.Params.BlockInterval() <= briefWait
 	results, err := call(ctx, client.SendOptions{Once: s.once, NoWait: !waits, Progress: func(p client.SendProgress) {
@@ -63,6 +71,7 @@ func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error 
 	behind := client.CodeOf(delay) == client.CodeBehind
 	v.id = p.Next
 	v.draw(ctx, p)
+	v.noteDecision(ctx)
 	stalled := (first || v.checkIsDue()) && v.warn(ctx)
 	idle := time.Since(v.changed)
 	if delay != nil && !v.delayed && (behind || idle > checkInterval) {
@@ -79,6 +88,25 @@ func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error 
 		return errNoProgress
 	}
 	return nil
+}
+
+// noteDecision tells a voter who has to wait for a final block that the vote is decided already.
+func (v *sendProgress) noteDecision(ctx context.Context) {
+	if v.voter == "" || time.Since(v.askedVote) < countTime {
+		return
+	}
+	v.askedVote = time.Now()
+	status, err := v.node.Status(client.KeepTrying(ctx, 0, nil))
+	if err != nil {
+		return // The sender reports a node that fails.
+	}
+	voter := v.voter
+	for _, vote := range status.Votes {
+		if vote.DecidedAt > 0 && slices.Contains(vote.Voters, voter) {
+			v.line.note(printable(vote.Detail))
+			v.voter = ""
+		}
+	}
 }
 
 func (v *sendProgress) draw(ctx context.Context, p client.SendProgress) {

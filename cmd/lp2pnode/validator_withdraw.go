@@ -189,6 +189,9 @@ func (s *sender) showWithdrawal(ctx context.Context, before departure.Group, int
 		fmt.Fprintf(&text, "You have no open vote on the ledger %s, so there is nothing to withdraw%s.\n",
 			s.rules.Params.ChainID, s.keys.env.adviseOnPredecessors(ctx, s.node))
 	}
+	if ballot.HasEnded(before.Validators) {
+		fmt.Fprintf(&text, "The validators have ended the ledger with block %d.\n", before.Validators.Final.Height)
+	}
 	for _, vote := range ballot.Decided(before.Validators, before.Organisations) {
 		if intent.Votes == (ballot.Votes{}) { // Otherwise the command has waited for a later block.
 			fmt.Fprintln(&text, decidedText(vote.Goal, vote.DecidedAt))
