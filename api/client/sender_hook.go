@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
@@ -45,6 +46,31 @@ func (it *item) attach(hook *sendhook.Hook) {
 }
 
 func (it *item) hasJournal() bool { return it.hook != nil && it.hook.Journal != nil }
+
+// deferredOf returns the place for deferred work if all items belong to one server that has one, or else nil.
+func deferredOf(items []*item) *sendhook.Deferred {
+	var shared *sendhook.Deferred
+	for i, it := range items {
+		if it.hook == nil || i > 0 && it.hook.Deferred != shared {
+			return nil
+		}
+		shared = it.hook.Deferred
+	}
+	return shared
+}
+
+// keep puts a batch on the disk before it leaves the machine, and returns the name of its records in the outbox.
+// The journals come first, so that no other program can forward a transaction that its journal does not know.
+// A crash between the two steps leaves the transaction in the journal alone, from which the next start submits it.
+func (d *driver) keep(items []*item, txs, records []*chain.Transaction) (name string, err error) {
+	if err := journal(items, txs); err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(items, func(it *item) bool { return !it.hasJournal() }) {
+		return d.box.Add(records)
+	}
+	return d.box.AddCopy(records)
+}
 
 // journal gives the transactions of a batch to the journals of their items, in one call for each.
 func journal(items []*item, txs []*chain.Transaction) error {

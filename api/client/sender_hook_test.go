@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,4 +44,24 @@ func TestJournalledRecordOfAnOutsideKeyAcceptsItsReplacement(t *testing.T) {
 		t.Errorf("want the replacement, got %s, %v", sent[0].State, err)
 	}
 	n.want("x")
+}
+
+func TestOnlyABatchThatJournalsHoldWhollyIsAnUnsyncedCopy(t *testing.T) {
+	n := newTestNode(t)
+	journalled := func() *sendhook.Hook { return &sendhook.Hook{Journal: noJournal{}} }
+	for name, c := range map[string]struct {
+		hooks  []*sendhook.Hook
+		isCopy bool
+	}{
+		"a command":         {nil, false},
+		"two request keys":  {[]*sendhook.Hook{journalled(), journalled()}, true},
+		"one without a key": {[]*sendhook.Hook{journalled(), {}}, false},
+	} {
+		dir := t.TempDir()
+		_, err := n.sender(client.SenderConfig{Dir: dir}).Send(sendhook.With(t.Context(), c.hooks...), noWait, records("a", "b")...)
+		files, _ := filepath.Glob(filepath.Join(dir, "*", "*.jsonl"))
+		if err != nil || len(files) != 1 || strings.HasSuffix(files[0], ".copy.jsonl") != c.isCopy {
+			t.Errorf("%s: got %q, %v", name, files, err)
+		}
+	}
 }

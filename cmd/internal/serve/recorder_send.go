@@ -27,7 +27,7 @@ func (rec *recorder) send(ctx context.Context, group ...*request) {
 	hooks := make([]*sendhook.Hook, len(group))
 	txs := make([]chain.Transaction, len(group))
 	for i, r := range group {
-		hooks[i] = &sendhook.Hook{Journal: rec, Request: r.key, Earlier: r.earlier, Quiet: quietFor}
+		hooks[i] = &sendhook.Hook{Journal: rec, Request: r.key, Earlier: r.earlier, Quiet: quietFor, Deferred: &rec.deferred}
 		txs[i].Data = r.data
 	}
 	records := make([]recorded, len(group))

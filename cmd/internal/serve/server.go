@@ -127,7 +127,7 @@ func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error
 
 // send records data without a request key, and returns what has become of it, and its receipt.
 func (s *Server) send(ctx context.Context, data string) (client.Sent, proof, error) {
-	hook := new(sendhook.Hook)
+	hook := &sendhook.Hook{Deferred: &s.recorder.deferred}
 	sent, err := s.cfg.Sender.Send(sendhook.With(ctx, hook), client.SendOptions{}, chain.Transaction{Data: data})
 	if err != nil {
 		return sent[0], nil, err
@@ -173,5 +173,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return err
 }
 
-// Close releases the journal.
-func (s *Server) Close() error { return s.recorder.journal.close() }
+// Close saves the mark of the outbox, and releases the journal.
+func (s *Server) Close() error {
+	s.recorder.deferred.Finish()
+	return s.recorder.journal.close()
+}

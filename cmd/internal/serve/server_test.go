@@ -44,6 +44,7 @@ type world struct {
 	url    string
 	origin node.Config // of the validator
 	blank  vfs.FS      // its data directory before the first block
+	outbox string      // or "" for one in memory
 	stop   func()
 
 	// between, if set, gets the Server's requests to the node.
@@ -81,9 +82,9 @@ func newWorld(t *testing.T, change func(*chain.Params, *Config)) *world {
 	return w
 }
 
-// start starts the Server with the journal of earlier ones, but without their outbox.
+// start starts the Server with the journal of earlier ones, but without their outbox unless that is a directory.
 func (w *world) start(routes ...Route) {
-	w.cfg.Sender = client.NewSender(w.cfg.Node, w.key.Private(), client.SenderConfig{})
+	w.cfg.Sender = client.NewSender(w.cfg.Node, w.key.Private(), client.SenderConfig{Dir: w.outbox})
 	server, err := Open(w.t.Context(), w.cfg)
 	if err != nil {
 		w.t.Fatal(err)
