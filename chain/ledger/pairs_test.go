@@ -12,8 +12,10 @@ import (
 )
 
 // newAdopted returns a world whose sole validator, ann, has adopted rules 2 in the block "order".
-func newAdopted(t *testing.T) *world {
-	w := newWorldOn(t, vfs.NewMem(), func(p *chain.Params) {
+func newAdopted(t *testing.T) *world { return newAdoptedOn(t, vfs.NewMem()) }
+
+func newAdoptedOn(t *testing.T, disk vfs.FS) *world {
+	w := newWorldOn(t, disk, func(p *chain.Params) {
 		p.Consensus, p.Reward, p.MaxDataBytes = "authority", 0, 2048
 		p.Validators = chain.Validators{chain.AddressOf(ed25519.NewKeyFromSeed(key("ann")).Public().(ed25519.PublicKey)): 1}
 	})
