@@ -65,6 +65,7 @@ tools_for_long_tiers() {
 	need softhsm2-util softhsm2
 	need pkcs11-tool opensc
 	need osslsigncode
+	need strace
 	need_package liblog4j2-java test -e /usr/share/java/log4j-api.jar
 	need soffice libreoffice-writer-nogui
 	need pdfsig poppler-utils
