@@ -18,6 +18,14 @@ func loneReceipt() suite {
 	}}
 }
 
+// slowDiskReceipt returns the benchmark of loneReceipt on a disk whose syncs take 5 ms longer.
+func slowDiskReceipt() suite {
+	const run = "BenchmarkSlowDiskReceipt"
+	return suite{"./deploy/system", run, "3x", []row{
+		{what: "serve: a lone request until its receipt with syncs of 5 ms, against tuned CometBFT's commit with the same, median, ms", run: run, result: "p50-ms", reference: "comet-p50-ms", ratio: "of-comet", max: 0.65, needs: "strace and LP2P_BENCH_COMETBFT"},
+	}}
+}
+
 // requestKeys returns the benchmark of a gateway that has recorded 20 records a second for a week.
 func requestKeys() suite {
 	const run, limitMiB = "BenchmarkRequestKeys", 300e6 / (1 << 20)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -18,8 +19,25 @@ import (
 //	LP2P_BENCH_COMETBFT  the program of CometBFT, which then commits the same records with tuned settings, by turns
 //	LP2P_BENCH_SECONDS   one less than the requests of a run, if not 30
 func BenchmarkLoneReceipt(b *testing.B) {
-	count, comet := 1+int(runLength(b).Seconds()), os.Getenv("LP2P_BENCH_COMETBFT")
-	c, all := newConsortium(b, 0).underRules2(), figures{}
+	compareLoneWaits(b, newConsortium(b, 0).underRules2(), os.Getenv("LP2P_BENCH_COMETBFT"))
+}
+
+// BenchmarkSlowDiskReceipt is BenchmarkLoneReceipt with 5 ms added to each sync of all processes, also those of CometBFT.
+func BenchmarkSlowDiskReceipt(b *testing.B) {
+	const delay = 5 * time.Millisecond
+	slow := withSlowSyncs(b, program(b), delay)
+	b.Setenv("PATH", filepath.Dir(slow)+string(os.PathListSeparator)+os.Getenv("PATH")) // for serve
+	comet := os.Getenv("LP2P_BENCH_COMETBFT")
+	if comet != "" {
+		comet = withSlowSyncs(b, comet, delay)
+	}
+	compareLoneWaits(b, consortiumOf(b, slow, 0).underRules2(), comet)
+}
+
+// compareLoneWaits reports the waits of a consortium, and those of the program of CometBFT unless that is "".
+func compareLoneWaits(b *testing.B, c *consortium, comet string) {
+	b.Helper()
+	count, all := 1+int(runLength(b).Seconds()), figures{}
 	for b.Loop() {
 		ours := measureLoneReceipts(b, c, count, all)
 		all.add("p50-ms", ours)
