@@ -1,6 +1,6 @@
 .PHONY: release freeze bench
 
-# Builds the archives, packages, container images and documentation site into dist/.
+# Builds the archives, packages, container images, documentation site and JavaScript package into dist/.
 # SIGNING_KEY names the SSH key that signs the checksums. To build only some of it:
 #   make release TARGETS="linux/amd64 site"
 release:

@@ -77,3 +77,11 @@ func TestComposePassesAnOptionalVersionToTheImage(t *testing.T) {
 		t.Errorf("want the build argument %v, got %v", known, passed)
 	}
 }
+
+// An installation from a Git URL has the version that this file states.
+func TestJavaScriptPackageHasTheVersionOfTheProgram(t *testing.T) {
+	newest := findAll(t, "../CHANGELOG.md", `(?m)^## \[([\d.]+)\]`)[:1]
+	if stated := findAll(t, "../package.json", `"version": "(.*)"`); !slices.Equal(stated, newest) {
+		t.Errorf("want the version %v in package.json, got %v", newest, stated)
+	}
+}

@@ -171,13 +171,13 @@ func TestReleaseIsReproducible(t *testing.T) {
 		}
 		return strings.Split(strings.TrimSpace(string(sums)), "\n")
 	}
-	// Seven archives, packages for three targets, two images, the site, and install.sh.
+	// Seven archives, packages for three targets, two images, the site, the JavaScript package, and install.sh.
 	first := build(clone)
-	if len(first) != 7+2*3+2+1+1 {
-		t.Errorf("want 17 files, got:\n%s", strings.Join(first, "\n"))
+	if len(first) != 7+2*3+2+1+1+1 {
+		t.Errorf("want 18 files, got:\n%s", strings.Join(first, "\n"))
 	}
 	t.Setenv("GOCACHE", t.TempDir())
-	for _, sum := range build(worktree, "linux/amd64", "windows/amd64", "site") {
+	for _, sum := range build(worktree, "linux/amd64", "windows/amd64", "site", "javascript") {
 		if !slices.Contains(first, sum) {
 			t.Errorf("want the same file as in the first build, got %s; the first had:\n%s", sum, strings.Join(first, "\n"))
 		}

@@ -14,7 +14,7 @@ func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	for language, examples := range map[string][]string{
-		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "read.py"}, "js": {"", "read.mjs", ""},
+		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "", "read.py"}, "js": {"", "", "read.mjs", ""},
 	} {
 		blocks := strings.Split(string(page), "```"+language+"\n")[1:]
 		if len(blocks) != len(examples) {

@@ -25,6 +25,8 @@ const events = (token) => call("/v1/events", token).then(async (r) => {
 	await reader.cancel();
 	return value;
 }, () => "blocked");
+const verifyNoReceipt = () => import(node + "/web/lp2pnode.js").then(({ verify }) => verify(new Blob(["{}"]), { trust: "ab".repeat(32) }))
+	.catch((error) => error.verdict?.code ?? "blocked");
 const socket = (token) => new Promise((resolve) => {
 	const s = new WebSocket(node.replace("http", "ws") + "/v1/events", ["lp2p", "lp2p." + token]);
 	s.onmessage = (m) => { resolve(m.data); s.close(); };
@@ -55,6 +57,7 @@ func TestOnlyPagesOfAnAllowedOriginCallTheNode(t *testing.T) {
 		{`get("/v1/records?limit=0", READER)`, `"status":422`},
 		{`get("/livez")`, `200 {`},
 		{`header("/v1/blocks/1", READER, "ETag")`, n.Ledger().Tip().Tip.Hash.String()},
+		{`verifyNoReceipt()`, "damaged"},
 		{`events(READER)`, "event: start"},
 		{`socket(READER)`, `"event":"start"`},
 		{`post("/v1/transactions", "", TX)`, `"code":"token_needed"`},

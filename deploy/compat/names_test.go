@@ -4,6 +4,7 @@ import (
 	"flag"
 	"go/types"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,8 +21,11 @@ var updateNames = flag.Bool("update", false, "write testdata/api.txt")
 var forUsers = []string{
 	"api", "api/client", "api/client/archive", "api/client/job", "api/lab", "api/web",
 	"chain", "chain/canonical", "chain/input", "chain/merkle", "chain/record",
-	"node", "node/app", "node/keys", "node/nodetest",
+	"node", "node/app", "node/keys", "node/nodetest", javaScript,
 }
+
+// javaScript stands for the JavaScript package in the list.
+const javaScript = "javascript"
 
 func isForUsers(name string) bool {
 	pkg, _, _ := strings.Cut(name, ".")
@@ -45,6 +49,7 @@ func TestExportedNamesAreListed(t *testing.T) {
 	t.Parallel()
 	const path = "testdata/api.txt"
 	now := exportedNames(loadModule(t, "../.."))
+	addJavaScriptNames(t, now)
 	text, err := os.ReadFile(path)
 	check(t, err)
 	listed := facts{}
@@ -55,12 +60,32 @@ func TestExportedNamesAreListed(t *testing.T) {
 		t.Fatalf("%v would be promised for ever, in packages that only connect the node's parts.\n"+
 			"Pass a new wire through internal/wiring, or through another internal package.", wires)
 	}
+	for _, name := range listed.without(now) { // Another test compares the Go names with those of the releases.
+		if strings.HasPrefix(name, javaScript+".") {
+			t.Fatalf("%s is promised, but api/web/lp2pnode.d.ts no longer declares it", name)
+		}
+	}
 	if *updateNames {
 		check(t, os.WriteFile(path, []byte(strings.Join(now.sorted(), "\n")+"\n"), 0o644))
 		return
 	}
 	if added, gone := now.without(listed), listed.without(now); len(added)+len(gone) > 0 {
 		t.Errorf("%s lacks %v, and the code lacks %v.\nMove what users need not call below internal/. To promise the rest, run this test with -update.", path, added, gone)
+	}
+}
+
+// addJavaScriptNames adds what the JavaScript package declares, with the fields of its interfaces.
+func addJavaScriptNames(t *testing.T, to facts) {
+	text, err := os.ReadFile("../../api/web/lp2pnode.d.ts")
+	check(t, err)
+	var parent string
+	for _, found := range regexp.MustCompile(`(?m)^export \w+ (\w+)|^  (\w+)\??:`).FindAllStringSubmatch(string(text), -1) {
+		if exported, field := found[1], found[2]; field == "" {
+			parent = javaScript + "." + exported
+			to.add("%s", parent)
+		} else {
+			to.add("%s.%s", parent, field)
+		}
 	}
 }
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds the files of a release into dist/, for all targets or for those named:
-#   deploy/release/build.sh [linux/amd64 ...] [site]
-# It needs Linux, Go, Git and Python 3.10, and for the site the Debian packages mkdocs and mkdocs-material.
+#   deploy/release/build.sh [linux/amd64 ...] [site] [javascript]
+# It needs Linux, Go, Git and Python 3.10, for the site the Debian packages mkdocs and mkdocs-material,
+# and for the JavaScript package npm.
 # Two builds of one commit with the same tools are equal byte for byte.
 # OUT names another directory, which should be outside the checkout or ignored by Git.
 # SIGNING_KEY names the private SSH key that signs the checksums.
@@ -14,13 +15,14 @@ fail() {
 }
 [ -z "${SIGNING_KEY:-}" ] || SIGNING_KEY=$(realpath -ms "$SIGNING_KEY")
 cd "$(dirname "$0")/../.."
-targets=(site linux/amd64 linux/arm64 linux/armv7 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64)
+targets=(site javascript linux/amd64 linux/arm64 linux/armv7 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64)
 [ $# != 0 ] || set -- "${targets[@]}"
 
 # Compiling takes minutes, so everything that the build needs is checked first.
 for target; do
 	[[ " ${targets[*]} " == *" $target "* ]] || fail "there is no target $target: choose among ${targets[*]}"
 	[ "$target" != site ] || command -v mkdocs >/dev/null || fail "the site needs MkDocs: apt-get install mkdocs mkdocs-material"
+	[ "$target" != javascript ] || command -v npm >/dev/null || fail "the JavaScript package needs npm: apt-get install npm"
 done
 [ -z "${SIGNING_KEY:-}" ] || ssh-keygen -l -f "$SIGNING_KEY" >/dev/null 2>&1 ||
 	fail "ssh-keygen cannot read SIGNING_KEY=$SIGNING_KEY: name the file of an SSH key, and install openssh-client"
@@ -65,6 +67,15 @@ build_site() {
 	pack "$work/html" "lp2pnode-$VERSION-site.tar.gz"
 }
 
+# build_javascript packs what package.json lists, with the version of the program.
+build_javascript() {
+	mkdir "$work/package"
+	cp -r --parents LICENSE README.md api/web "$work/package"
+	sed -E "s/(\"version\": \")[^\"]*/\1$VERSION/" package.json >"$work/package/package.json"
+	(cd "$work/package" && npm pack --offline --no-update-notifier --loglevel error --cache "$work/npm" --pack-destination "$OUT")
+	built+=("lp2pnode-$VERSION.tgz")
+}
+
 # prepare writes the files that are the same for every platform into $work/common.
 prepare() {
 	local shell
@@ -87,8 +98,8 @@ END
 
 built=()
 for target; do
-	if [ "$target" = site ]; then
-		build_site
+	if [[ $target != */* ]]; then
+		"build_$target"
 		continue
 	fi
 	[ -d "$work/common" ] || prepare

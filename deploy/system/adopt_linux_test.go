@@ -181,7 +181,7 @@ func requireValidInReleasedPage(t *testing.T, release, genesis, receipt, file st
 	if err != nil {
 		t.Fatal(err)
 	}
-	const script = `git archive "$0" api/web/page api/web/package.json | tar -x -C "$1" &&
+	const script = `git archive "$0" api/web/page | tar -x -C "$1" && cp package.json "$1" &&
 		cp -r api/web/tests "$1"/api/web && node "$1"/api/web/tests/judge.js`
 	judge := exec.CommandContext(t.Context(), "sh", "-c", script, release, t.TempDir())
 	judge.Dir, judge.Stdin = "../..", bytes.NewReader(question)

@@ -149,7 +149,7 @@ func (p *programmer) commands() (preparation, examples []string) {
 		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
 		case has("go mod "):
 			next = &examples
-		case has("~/test"), has(":9474/"), forOtherChain.MatchString(c.line):
+		case has("~/test"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
 		default:
 			*next = append(*next, c.line)
 		}

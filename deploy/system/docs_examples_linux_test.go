@@ -34,6 +34,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
 	`^curl .*:8080/`,                              // the tests of examples/registry, TestApplicationOnItsPageWorks
 	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe
+	`^npm install `,                               // TestProgramsVerifyReceiptsAsWritten
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns

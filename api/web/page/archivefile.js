@@ -67,5 +67,5 @@ export async function compareFile(c, next, copy, name) {
   } else {
     rejectFile(c, likeliest.path, equal);
   }
-  c.renamed = !sameBaseName(copy.path, c.item);
+  c.renamed = copy.path !== "" && !sameBaseName(copy.path, c.item);
 }

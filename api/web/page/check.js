@@ -78,7 +78,7 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
   const foreign = await foreignFormatOf(body);
   if (foreign) return { raw: null, v: null, batch: null, facts: {}, foreign };
   // A user who has chosen another genesis file asks about that ledger alone.
-  const predecessors = trust.genesis === chain?.genesis ? chain?.predecessors : [];
+  const predecessors = trust.predecessors ?? (trust.genesis === chain?.genesis ? chain?.predecessors : []);
   const { raw, batch } = await readReceipt(body, demands, { ...trust, predecessors }, progress);
   const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries, predecessors);
   const carried = proof?.tlogProof.length ? proof.tlogProof : undefined;

@@ -12,7 +12,7 @@ import { textParts } from "./input.js";
  * @typedef {import("./batch.js").Leaf} Leaf
  * @typedef {import("./verdict.js").Demands} Demands
  * @typedef {{name: string, sha256: string, size: number, path: string, blob: Blob}} Copy a file of the user, and where
- *   it is
+ *   it is. The path is "" if that is not known.
  * @typedef {"changed" | "missing" | "new" | "unreadable" | "left_out"} Change
  * @typedef {{change: Change, path?: string, line?: number}} Difference
  * @typedef {{kind: "text" | "notAFolder" | "noSuchFile"} | {kind: "file", path: string, equal: string}
@@ -112,7 +112,7 @@ export async function compareItem(file, { content, text, name = "" }) {
     if (path) await findEntry(c, leaf, content);
     else c.mismatches.push({ kind: "notAFolder" });
   } else if (content && path) {
-    c.renamed = !sameBaseName(content.path, path);
+    c.renamed = content.path !== "" && !sameBaseName(content.path, path);
     if (`${content.size}:${content.sha256}` !== leaf.sum) rejectFile(c, path, "");
   } else if (content) {
     await findLine(c, leaf, number, content);

@@ -37,9 +37,9 @@ export function spellingsOf(subject) {
   return [subject, trimValue(subject).normalize()];
 }
 
-/** @param {string} path of the user's file @param {string} name on record */
+/** @param {string} path of the user's file, or "" if it has none @param {string} name on record */
 function isRenamed(path, name) {
-  return !["/", "\\"].some((separator) => ("/" + comparableName(path)).endsWith(separator + comparableName(name)));
+  return path !== "" && !["/", "\\"].some((separator) => ("/" + comparableName(path)).endsWith(separator + comparableName(name)));
 }
 
 /**

@@ -54,20 +54,20 @@ export const CONTENT_PHRASES = {
   cannot_check: ({ detail: format }) => {
     if (format.version) {
       return {
-        claim: `the receipt has blocks of version ${format.version}, which this page does not know`,
+        claim: `the receipt has blocks of version ${format.version}, which this verifier does not know`,
         basis: ["Verify it with a newer release of lp2pnode, or with a page that such a release has made."],
       };
     }
     if (format === "time-stamp") {
-      return { claim: "this page cannot check a time-stamp or a signature", basis: ["Run lp2pnode verify with this file, and with --file for the document."] };
+      return { claim: "this verifier cannot check a time-stamp or a signature", basis: ["Run lp2pnode verify with this file, and with --file for the document."] };
     }
     if (format === "PDF") {
       return {
-        claim: "this page cannot check a PDF as a receipt",
+        claim: "this verifier cannot check a PDF as a receipt",
         basis: [MAY_BE_THE_FILE, "To check a time-stamp in the PDF, save its signature with pdfsig -dump, and give that to lp2pnode verify."],
       };
     }
-    return { claim: `this page cannot check a receipt that is compressed with ${format}`, basis: ["Unpack it first.", MAY_BE_THE_FILE] };
+    return { claim: `this verifier cannot check a receipt that is compressed with ${format}`, basis: ["Unpack it first.", MAY_BE_THE_FILE] };
   },
   differs: ({ detail }, v, { demands: { content, text = "" } }) => {
     const record = recordOf(v.receipt.transaction.data);

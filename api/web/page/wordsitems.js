@@ -136,7 +136,7 @@ export const ITEM_PHRASES = {
       claim: `a log has no file name on record, so the name ${quoted(name)} cannot be checked`,
       basis: ["Leave that field empty. To require the name under which a log was recorded, enter it as the subject."],
     } : {
-      claim: `this page cannot check ${content?.name}, because it is compressed with ${c.compression}`,
+      claim: `this verifier cannot check ${content?.name}, because it is compressed with ${c.compression}`,
       basis: ["Unpack it first. lp2pnode verify also reads logs in xz, zstd and bzip2."],
     },
   all_erased: () => ({ claim: "each item of the receipt file is erased, so it proves nothing" }),
