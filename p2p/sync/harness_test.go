@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -230,7 +231,11 @@ type testNetwork struct {
 	mu      sync.Mutex
 	peers   []*testPeer
 	changed chan struct{}
+	isSlow  atomic.Bool // the node's link is full, so that a late answer is no error
 }
+
+func (net *testNetwork) IsSlow(peer.ID) bool    { return net.isSlow.Load() }
+func (*testNetwork) BusyLink() *wiring.BusyLink { return nil }
 
 // testNode is a Syncer with its ledger and peers.
 type testNode struct {
@@ -377,7 +382,7 @@ func (net *testNetwork) ask(ctx context.Context, id peer.ID, kind string) (*test
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if time.Since(began) >= 10*time.Second {
+	if time.Since(began) >= 10*time.Second && !net.isSlow.Load() {
 		return nil, os.ErrDeadlineExceeded
 	}
 	return p, nil

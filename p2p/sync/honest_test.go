@@ -155,3 +155,23 @@ func TestReorgOfAPeerDuringADownloadDelaysSyncOnlyBriefly(t *testing.T) {
 		})
 	}
 }
+
+func TestRequestThatAFullLinkBreaksOffDoesNotEndTheDownloadFromAnotherPeer(t *testing.T) {
+	run(t, 0, func(n *testNode, rules *chain.Rules) {
+		const linkTime = 5 * time.Minute
+		n.net.isSlow.Store(true)
+		blocks := extend(rules, nil, 1, "large")
+		sender := &testPeer{blocks: blocks, delay: func(ctx context.Context, request string) {
+			if request == "blocks" {
+				select {
+				case <-time.After(linkTime):
+				case <-ctx.Done():
+				}
+			}
+		}}
+		n.connect(0, sender)
+		time.Sleep(time.Second)
+		n.connect(0, &testPeer{blocks: blocks, busy: true})
+		n.awaitTip(sender, linkTime+time.Second)
+	})
+}

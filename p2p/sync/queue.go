@@ -43,6 +43,7 @@ type blockQueue struct {
 	perBlock map[peer.ID]time.Duration // that a peer takes for a block
 	senders  []peer.ID                 // of blocks, since the last call of takeSenders
 	failed   []peer.ID                 // that lack the blocks, or did not send them
+	lacking  []peer.ID                 // that have said that they lack them
 }
 
 // batch is a number of blocks that one request asks for. The queue's mu guards its fields.
@@ -305,6 +306,20 @@ func (q *blockQueue) hasFailed(peers []Peer) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.ContainsFunc(peers, func(p Peer) bool { return slices.Contains(q.failed, p.ID) })
+}
+
+// noteLacking notes that a peer has answered without a block.
+func (q *blockQueue) noteLacking(id peer.ID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lacking = append(q.lacking, id)
+}
+
+// isLackedBy reports whether one of some peers has answered without a block.
+func (q *blockQueue) isLackedBy(peers []Peer) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(peers, func(p Peer) bool { return slices.Contains(q.lacking, p.ID) })
 }
 
 // arrived returns how many blocks have arrived.
