@@ -17,7 +17,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -30,8 +32,9 @@ type chainInfo struct {
 	Height   uint64 `json:"height"`
 	Location string `json:"location"` // the data directory, or the URL of a node on another machine
 
-	local     bool            // a running node on this machine keeps it
-	directory *node.Directory // nil if a running node keeps it
+	local      bool            // a running node on this machine keeps it
+	directory  *node.Directory // nil if a running node keeps it
+	recoveries []chain.Hash    // on which the chain depends
 }
 
 // String names the chain and its location: "chain our-lab in /home/ann/our-lab".
@@ -108,7 +111,8 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 	at, err := url.Parse(api.Redacted())
 	secret, _ := token.Local(o.node.DataDir, api.URL())
 	local := err == nil && isLocalHost(at.Hostname()) || secret != ""
-	return run(ctx, api, chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.Redacted()), local: local}, args)
+	info := chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.Redacted()), local: local, recoveries: status.Recoveries}
+	return run(ctx, api, info, args)
 }
 
 // serveDirectory calls run with the API of a data directory that no node uses.
@@ -116,7 +120,7 @@ func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, arg
 	if err := d.Incomplete(); err != nil {
 		return err
 	}
-	info := chainInfo{ChainID: d.Rules().Params.ChainID, Height: d.Ledger().Tip().Tip.Height, Location: d.Path(), directory: d}
+	info := chainInfo{ChainID: d.Rules().Params.ChainID, Height: d.Ledger().Tip().Tip.Height, Location: d.Path(), directory: d, recoveries: recoveries.Adopted(d.Rules())}
 	return api.ServeDirectory(ctx, d, func(api *client.Client) error { return run(ctx, api, info, args) })
 }
 

@@ -29,12 +29,12 @@ async function askNode(r, id, laterNeeded) {
     behind: status.cut_off_code === "remembered_unreachable" ? undefined : behind, // that only leads to a warning
     included: status.cut_off ? undefined : record?.height, // its own branch is likely to be reverted
   };
-  if (tip.failure) return { blocks, unanswered: tip.failure };
+  if (tip.failure) return { blocks, unanswered: tip.failure, recoveries: status.recoveries };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
   if (behind && later && later.batches.length < laterNeeded) later.failure ??= "the node may be out of date";
   return {
-    blocks, standing: vouches ? record.standing : undefined, later, ended: status.ended?.timestamp,
+    blocks, standing: vouches ? record.standing : undefined, later, ended: status.ended?.timestamp, recoveries: status.recoveries,
     lineage: record?.block === r.header.hash ? await lineageOf(record, r.transaction.data, behind) : undefined,
   };
 }
