@@ -48,6 +48,7 @@ tools_for_tiers() {
 	need chromium
 	has chromium-headless-shell || install_package chromium-headless-shell # It only saves time.
 	need tsc node-typescript
+	need npm
 	need promtool prometheus
 	need rpm
 	need nginx
