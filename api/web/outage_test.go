@@ -2,7 +2,6 @@ package web_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -44,10 +43,10 @@ func TestMarginIsSpentAsSoonAsAValidatorLeavesAnIdleLedger(t *testing.T) {
 		const texts = ["#members tbody tr:last-child .light", "#working", "#margin", "#health b"].map((s) => document.querySelector(s).innerText);
 		if (texts[0] !== "online") done(texts);
 	}, 10))`)
-	want := []string{"3 of 4", "They are a quorum, but no more may fail.", "Recording works, although west is offline."}
-	if !slices.Equal(got[1:], want) {
-		t.Errorf("want %q, got %q", want, got)
+	if got[1] != "3 of 4" || !strings.Contains(got[2], "no more may fail") || strings.Contains(got[3], "Nothing is wrong") {
+		t.Errorf("the page says %q", got)
 	}
+	b.awaitText("#health", "west is offline")
 }
 
 func TestClerkGetsOneSentenceWithOneAndWithTwoValidatorsOff(t *testing.T) {

@@ -28,6 +28,7 @@ const MAX_TEXT = 100_000; // characters of a pasted message
 const QUOTE_MARKS = /^[ \t>]+/gm;
 const REQUEST = /([a-z0-9.-]{1,48}):\s*((?:\w\s*){52}):((?:\s*[0-9a-f]){128})/g;
 const POOL_LIMIT = 1000; // the most that a node lists; orders come first
+const ATTEMPTS = 5;
 
 /** @param {string} text */
 function isAddress(text) {
@@ -100,30 +101,39 @@ export async function waitingOf({ address, pending }) {
 }
 
 /**
- * Asks the node about the key of an order. The order of the questions keeps a revocation from undoing a report of theft.
- * A new order gets the next nonce of the first answer, so only the administrator's transactions with lower nonces can
- * precede it. Each of those is either in the mempool of the second answer, or in the chain of the last one.
+ * Returns the state of a key together with all that an administration key has sent and may still change it. That keeps a
+ * revocation from undoing a report of theft: a new order gets the next nonce of the first answer, so only transactions
+ * with lower nonces can precede it. Each of those has to be in the mempool that was read, or else in the chain both before
+ * and after the key's state was read. If a block moves one between the answers, it asks again.
+ * @param {string} key @param {string} administrationKey
+ */
+async function readKeyState(key, administrationKey) {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    /** @type {Account} */
+    const administrator = await get("/v1/accounts/" + administrationKey);
+    const waiting = await waitingOf(administrator);
+    /** @type {Account} */
+    const { writer } = await get("/v1/accounts/" + key);
+    const { nonce: nonceAfter } = await get("/v1/accounts/" + administrationKey);
+    const inChain = Math.min(administrator.nonce, nonceAfter);
+    const inPool = waiting.filter(({ nonce }) => inChain <= nonce && nonce < administrator.next_nonce).length;
+    if (inChain + inPool === administrator.next_nonce) return { administrator, writer, waiting: waiting.flatMap((tx) => orderOf(tx) ?? []) };
+  }
+  throw new Error("Earlier transactions of the administration key are still waiting. Try again when they are final.");
+}
+
+/**
+ * Asks the node about the key of an order.
  * @param {Order} order @param {string} organisation
  * @returns {Promise<Situation & {administrator: Account}>}
  */
 export async function situationOf(order, organisation) {
   /** @type {import("./api.js").Organisations} */
   const { organisations, proposals } = await get("/v1/organisations");
-  const address = organisations.find((o) => o.name === organisation)?.administrator;
-  if (!address) throw new Error(`The validators have removed ${organisation}.`);
-  /** @type {Account} */
-  const administrator = await get("/v1/accounts/" + address);
-  const waiting = await waitingOf(administrator);
-  const { nonce: firstWaiting } = await get("/v1/accounts/" + address);
-  const seen = waiting.filter(({ nonce }) => firstWaiting <= nonce && nonce < administrator.next_nonce).length;
-  if (firstWaiting + seen < administrator.next_nonce) {
-    throw new Error("Earlier transactions of the administration key are still waiting. Try again when they are final.");
-  }
-  const { writer } = await get("/v1/accounts/" + addressIn(order));
+  const administrationKey = organisations.find((o) => o.name === organisation)?.administrator;
+  if (!administrationKey) throw new Error(`The validators have removed ${organisation}.`);
   return {
-    administrator,
-    writer,
-    waiting: waiting.flatMap((tx) => orderOf(tx) ?? []),
+    ...await readKeyState(addressIn(order), administrationKey),
     isCandidate: proposals.some((p) => p.administrator === addressIn(order)),
     finalHeight: settledHeight(await get("/v1/status")),
   };

@@ -88,13 +88,14 @@ test("each state of a key gives an order, a note or a refusal", () => {
   }
 });
 
-test("a revocation never follows a report of theft, whenever that is sent and included", async (t) => {
+test("a revocation never follows a report of theft, whenever that is sent, included and reverted", async (t) => {
   const report = { from: admin.address, to: REGISTER, nonce: 7, data: `{"revoke":"${anna.address}","stolen_since":2}` };
-  const revoke = async (sentAt, includedAt, listed = [{ transaction: report }]) => {
+  const revoke = async (sentAt, includedAt, revertedAt, listed = [{ transaction: report }]) => {
     let requests = 0;
     t.mock.method(globalThis, "fetch", async (url) => {
       const isSent = requests >= sentAt;
-      const isIncluded = requests++ >= includedAt;
+      const isIncluded = includedAt <= requests && requests < revertedAt;
+      requests++;
       const isPending = isSent && !isIncluded;
       const state = isIncluded ? { state: "stolen", stolen_since: 2 } : { state: "writer" };
       const body = {
@@ -112,13 +113,15 @@ test("a revocation never follows a report of theft, whenever that is sent and in
   };
   for (let sentAt = 0; sentAt < 7; sentAt++) {
     for (let includedAt = sentAt; includedAt < 8; includedAt++) {
-      const { signed } = await revoke(sentAt, includedAt);
-      // With the nonce of the report, at most one of the two takes effect.
-      if (signed) assert.equal(JSON.parse(signed).nonce, report.nonce, `sent at ${sentAt}, included at ${includedAt}`);
+      for (const revertedAt of [includedAt + 1, includedAt + 2, includedAt + 3, Infinity]) {
+        const { signed } = await revoke(sentAt, includedAt, revertedAt);
+        // With the nonce of the report, at most one of the two takes effect.
+        if (signed) assert.equal(JSON.parse(signed).nonce, report.nonce, `at requests ${sentAt}, ${includedAt} and ${revertedAt}`);
+      }
     }
   }
-  assert.ok((await revoke(Infinity, Infinity)).signed);
-  await assert.rejects(revoke(0, Infinity, []), /still waiting/, "the report is beyond the part of the mempool that the node lists");
+  assert.ok((await revoke(Infinity, Infinity, Infinity)).signed);
+  await assert.rejects(revoke(0, Infinity, Infinity, []), /still waiting/, "the report is beyond the part of the mempool that the node lists");
 });
 
 test("an exported key is recognised in a name, whatever its seed", () => {
