@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
@@ -50,5 +51,31 @@ func TestOnlyACallOfAServerEndsBeforeTheMarkIsSaved(t *testing.T) {
 				t.Errorf("%s: the mark is never saved", name)
 			}
 		})
+	}
+}
+
+// A recovery that gives up only the last second leaves the account above the saved mark, so the outbox shows no loss.
+func TestOnlyAfterARecoveryDoesAJournalShowAGap(t *testing.T) {
+	journalled := &sendhook.Hook{Journal: struct{ sendhook.Journal }{}}
+	recovered := chainview.JoinRecoveries([]chain.Hash{{1}})
+	for name, c := range map[string]struct {
+		hook    *sendhook.Hook
+		adopted chainview.Recoveries
+		want    uint64
+	}{
+		"a journal after a recovery": {journalled, recovered, 3},
+		"no recovery":                {journalled, "", 0},
+		"no journal":                 {nil, recovered, 0},
+	} {
+		d := &newSender(New("localhost"), "", SenderConfig{}).driver
+		d.client.adopted.Store(&c.adopted)
+		d.rules = &chain.Rules{Params: chain.Params{Validators: chain.Validators{"a": 1}}}
+		d.box = outbox.New("", nil)
+		d.account = new(Account)
+		d.account.NextNonce = 2
+		d.items = []*item{{Sent: Sent{State: SendPending, Transaction: chain.NewTransaction(chain.Transaction{Nonce: 5})}, hook: c.hook}}
+		if got := d.missingNonces(); got != c.want {
+			t.Errorf("%s: want %d missing nonces, got %d", name, c.want, got)
+		}
 	}
 }

@@ -24,7 +24,7 @@ type gap struct {
 // missingNonces returns how many nonces that the ledger has given up come before the first item in flight.
 func (d *driver) missingNonces() uint64 {
 	next, inFlight := d.account.NextNonce, d.filter((*item).inFlight)
-	end := d.box.Mark().GivenUp
+	end := d.givenUpBelow(inFlight)
 	if !hasValidators(d.rules) || next >= end {
 		return 0
 	}
@@ -39,6 +39,21 @@ func (d *driver) missingNonces() uint64 {
 		return 0
 	}
 	return end - next
+}
+
+// givenUpBelow returns the end of the nonces that the ledger may have given up, or 0. A power cut can take a server's
+// copies and its latest mark, and then only the transactions of its journal show how many nonces were in use.
+func (d *driver) givenUpBelow(inFlight []*item) uint64 {
+	end := d.box.Mark().GivenUp
+	if end == 0 && d.client.adoptedRecoveries() == "" {
+		return 0
+	}
+	for _, it := range inFlight {
+		if it.hasJournal() {
+			end = max(end, it.Transaction.Nonce)
+		}
+	}
+	return end
 }
 
 // watchGap notes a gap that nothing fills.

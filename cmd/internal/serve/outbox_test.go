@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -24,6 +25,22 @@ func (w *world) useOutbox() {
 func (w *world) outboxFiles(pattern string) []string {
 	paths, _ := filepath.Glob(filepath.Join(w.outbox, "*", pattern))
 	return paths
+}
+
+// saveOutbox returns a function that puts the outbox back as it is now. Call both while the Server is stopped.
+func (w *world) saveOutbox() (restore func()) {
+	saved := w.t.TempDir()
+	check(w.t, os.CopyFS(saved, os.DirFS(w.outbox)))
+	return func() { check(w.t, errors.Join(os.RemoveAll(w.outbox), os.CopyFS(w.outbox, os.DirFS(saved)))) }
+}
+
+// loseRecords goes on with a chain that lacks all records, and has later final blocks than the one that had them.
+func (w *world) loseRecords() {
+	after := w.blankNode(true)
+	w.useNode(after)
+	w.node = after.Client()
+	_, err := client.NewSender(w.node, keys.Generate().Private(), client.SenderConfig{}).Record(w.t.Context(), "after")
+	check(w.t, err)
 }
 
 // stopWhileSubmitting leaves a request whose record is in the journal and the outbox, and perhaps at the node.
@@ -97,17 +114,12 @@ func TestCopiesOfSettledRecordsMakeNoSecondRecord(t *testing.T) {
 	w := newWorld(t, nil)
 	w.useOutbox()
 	w.stopWhileSubmitting("first", body, false)
-	crashed := t.TempDir()
-	if err := os.CopyFS(crashed, os.DirFS(w.outbox)); err != nil {
-		t.Fatal(err)
-	}
+	restoreOutbox := w.saveOutbox()
 	w.start()
 	first := w.valid(w.post("first", body))
 	for i, next := range []func(){func() { w.command("equal") }, func() {}} {
 		w.stop()
-		if err := errors.Join(os.RemoveAll(w.outbox), os.CopyFS(w.outbox, os.DirFS(crashed))); err != nil {
-			t.Fatal(err)
-		}
+		restoreOutbox()
 		next()
 		w.start()
 		if again := w.valid(w.post("first", body)); again.ID() != first.ID() {
@@ -120,4 +132,44 @@ func TestCopiesOfSettledRecordsMakeNoSecondRecord(t *testing.T) {
 	if left := w.outboxFiles("*.jsonl"); len(left) > 0 || len(w.outboxFiles("settled.json")) != 1 {
 		t.Errorf("want only the mark after an orderly end, got %q", w.outboxFiles("*"))
 	}
+}
+
+// Without the mark, nothing tells the Server that the chain has given up the record of the copy.
+func TestCopyOfARecordThatTheChainHasLostMakesNoSecondRecord(t *testing.T) {
+	tier.Need(t, tier.Faults)
+	const body = `{"text":"equal"}`
+	w := newWorld(t, nil)
+	w.useOutbox()
+	w.stopWhileSubmitting("first", body, false)
+	restoreOutbox := w.saveOutbox()
+	w.start()
+	w.valid(w.post("first", body))
+	w.stop()
+	restoreOutbox()
+	w.loseRecords()
+	w.start()
+	w.atNode(w.post("first", body))
+	w.atNode(w.post("second", body))
+	w.wantRecords(2)
+}
+
+// The power cut leaves a mark that lags and no copies, so only the journal shows how many nonces were in use.
+func TestRequestBehindGivenUpNoncesIsFreedAfterAPowerCut(t *testing.T) {
+	tier.Need(t, tier.Faults)
+	const body = `{"text":"equal"}`
+	w := newWorld(t, nil)
+	w.useOutbox()
+	w.valid(w.post("marked", body))
+	w.stop()
+	restoreOutbox := w.saveOutbox()
+	w.start()
+	w.valid(w.post("not marked", body))
+	w.stopWhileSubmitting("waiting", body, false)
+	restoreOutbox()
+	w.loseRecords()
+	w.start()
+	if tx := w.valid(w.post("waiting", body)); tx.Nonce != 2 {
+		t.Errorf("want the journal's record with nonce 2, got %d", tx.Nonce)
+	}
+	w.wantRecords(3)
 }
