@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -25,7 +24,7 @@ const (
 
 // lateMark is the state of PruneLater and SaveMark.
 type lateMark struct {
-	saving sync.Mutex // held by SaveMark, and taken before Outbox.turn
+	saving mutex // held by SaveMark, and taken before Outbox.turn
 
 	// Guarded by Outbox.turn:
 	timer  *time.Timer // calls SaveMark; nil if that has seen the latest mark

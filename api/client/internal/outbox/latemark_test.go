@@ -167,3 +167,14 @@ func TestMarkIsNotLateWhereDeparturesAreRemembered(t *testing.T) {
 		wantOnDisk(t, o.dir, 1, 0)
 	})
 }
+
+func TestLateMarkWaitsForAnOwnerThatKeepsTheLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := settleLater(t)
+		under(t, o, func() error {
+			time.Sleep(time.Minute) // as while its node has no quorum
+			return nil
+		})
+		wantOnDisk(t, o.dir, 2, 1)
+	})
+}
