@@ -169,10 +169,10 @@ func (m voteMetrics) Collect(to chan<- prometheus.Metric) {
 			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, counts[kind], kind)
 		}
 	}
-	count("lp2pnode_open_votes", "Changes for which some validators have voted, but not enough. Absent on a chain without validators.",
+	count("lp2pnode_votes_open", "Changes for which some validators have voted, but not enough. Absent on a chain without validators.",
 		func(vote client.Vote) bool { return vote.DecidedAt == 0 })
-	count("lp2pnode_waiting_votes", "Open votes that this node, a validator, has not cast. Absent on a chain without validators.",
+	count("lp2pnode_votes_waiting", "Open votes that this node, a validator, has not cast. Absent on a chain without validators.",
 		func(vote client.Vote) bool { return vote.Waiting })
-	count("lp2pnode_decided_votes", "Changes whose deciding vote is in a block that is not final yet. Absent on a chain without validators.",
+	count("lp2pnode_votes_decided", "Changes whose deciding vote is in a block that is not final yet. Absent on a chain without validators.",
 		func(vote client.Vote) bool { return vote.DecidedAt > 0 })
 }

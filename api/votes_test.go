@@ -133,7 +133,7 @@ func (c *council) wantVotes(t *testing.T, want []client.Vote, metrics ...string)
 		t.Errorf("got the votes\n%+v, want\n%+v", status.Votes, want)
 	}
 	_, body := call(t, http.MethodGet, c.url+metricsPath)
-	if got := regexp.MustCompile(`(?m)^lp2pnode_\w+_votes\{.*\} [1-9]$`).FindAllString(string(body), -1); !slices.Equal(got, metrics) {
+	if got := regexp.MustCompile(`(?m)^lp2pnode_votes_\w+\{.*\} [1-9]$`).FindAllString(string(body), -1); !slices.Equal(got, metrics) {
 		t.Errorf("got the metrics %q, want %q", got, metrics)
 	}
 }
@@ -144,17 +144,28 @@ func TestVoteToEndIsShownUntilItIsFinalOrReverted(t *testing.T) {
 	order := chain.ProposeOrder(ending.Address, 2)
 	vote := client.Vote{Kind: "end", Goal: "end the ledger", Validator: ending.Address, Power: 2, Voters: addressesOf(11, 12)}
 	c.cast(t, order, 11, 12)
-	c.wantVotes(t, []client.Vote{vote}, `lp2pnode_open_votes{kind="end"} 1`)
+	c.wantVotes(t, []client.Vote{vote}, `lp2pnode_votes_open{kind="end"} 1`)
 
 	fork := c.ledger.Tip()
 	decided := vote
 	decided.DecidedAt = c.cast(t, order, 13)
 	decided.Voters = addressesOf(11, 12, 13)
 	c.mine(t, testAddress)
-	c.wantVotes(t, []client.Vote{decided}, `lp2pnode_decided_votes{kind="end"} 1`)
+	c.wantVotes(t, []client.Vote{decided}, `lp2pnode_votes_decided{kind="end"} 1`)
 
 	c.grow(t, fork, "heavier", 3)
-	c.wantVotes(t, []client.Vote{vote}, `lp2pnode_open_votes{kind="end"} 1`)
+	c.wantVotes(t, []client.Vote{vote}, `lp2pnode_votes_open{kind="end"} 1`)
+}
+
+func TestValidatorsNameTheGenesisBlockBeforeTheFirstDecision(t *testing.T) {
+	c := newCouncil(t)
+	v, err := c.api.Validators(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := c.Rules().Genesis().Cursor(); v.Final != want {
+		t.Errorf("got the final block %+v, want %+v", v.Final, want)
+	}
 }
 
 func TestVotesCountAmongTheValidatorsOfTheTip(t *testing.T) {
@@ -170,7 +181,7 @@ func TestVotesCountAmongTheValidatorsOfTheTip(t *testing.T) {
 		{Kind: "organisation", Goal: "remove north", Organisation: "north", Voters: addressesOf(11, 12, 13), DecidedAt: removed},
 		{Kind: "validator", Goal: "add " + string(fifth) + " as a validator", Validator: fifth, Power: 1, Voters: addressesOf(12, 13, 14), DecidedAt: added},
 		{Kind: "validator", Goal: "add " + string(testAddress) + " as a validator", Validator: testAddress, Power: 1, Voters: addressesOf(11, 15)},
-	}, `lp2pnode_decided_votes{kind="organisation"} 1`, `lp2pnode_decided_votes{kind="validator"} 1`, `lp2pnode_open_votes{kind="validator"} 1`)
+	}, `lp2pnode_votes_decided{kind="organisation"} 1`, `lp2pnode_votes_decided{kind="validator"} 1`, `lp2pnode_votes_open{kind="validator"} 1`)
 
 	v, errValidators := c.api.Validators(t.Context())
 	all, errOrganisations := c.api.Organisations(t.Context())

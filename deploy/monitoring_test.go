@@ -94,7 +94,7 @@ func needTool(t *testing.T, name string) {
 
 func TestMonitoringRulesFire(t *testing.T) {
 	needTool(t, "promtool")
-	cmd := exec.CommandContext(t.Context(), "promtool", "test", "rules", "rules_test.yml")
+	cmd := exec.CommandContext(t.Context(), "promtool", "test", "rules", "rules_test.yml", "rules_days_test.yml")
 	cmd.Dir = "monitoring"
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
