@@ -206,7 +206,7 @@ func TestFormSendsNothingThatTheAdministratorCannotMean(t *testing.T) {
 
 	b.paste("#writerline", n.requestLine(clerk))
 	b.awaitText("#question .note", "This key is already admitted.")
-	b.paste("#writerline", exportedSeed(northAdmin))
+	b.paste("#writerline", "north")
 	b.awaitText("#question .error", "whole line")
 	b.paste("#writerline", n.requestLine(secondWriter))
 	for key, refusal := range map[string]string{
@@ -216,7 +216,7 @@ func TestFormSendsNothingThatTheAdministratorCannotMean(t *testing.T) {
 		b.enterKey(key)
 		b.awaitText("#order .error", refusal)
 	}
-	b.paste("#holder", exportedSeed(northAdmin))
+	eval[string](b, `document.querySelector("#holder").value = `+quote(exportedSeed(northAdmin))) // An extension may send no event.
 	b.enterKey(exportedSeed(northAdmin))
 	b.awaitText("#order .error", "had a secret key in it")
 	b.checkWords("admission-refused")
@@ -237,6 +237,29 @@ func TestFormSendsNothingThatTheAdministratorCannotMean(t *testing.T) {
 	b.paste("#writerline", n.requestLine(secondWriter))
 	b.enterKey(exportedSeed(northAdmin))
 	b.awaitText("#order .error", "because the node does not answer. It is safe to try again.")
+}
+
+func TestKeyInAFieldThatIsNotMeantForItGoesNowhere(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t)
+	origin, received := n.recordRequests()
+	b.open(origin + "/#/organisations/north")
+	for _, field := range []string{"#writerline", "#search"} {
+		b.paste(field, exportedSeed(northAdmin))
+		if why := eval[string](b, `document.activeElement.validationMessage`); !strings.Contains(why, "not meant for a secret key") {
+			t.Errorf("%s says %q", field, why)
+		}
+		b.do(chromedp.KeyEvent(kb.Enter))
+		if hasKey(eval[string](b, browserContents), northAdmin) {
+			t.Errorf("%s has kept the key", field)
+		}
+	}
+	b.paste("#search", "south")
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.awaitText("h1", "Organisation south")
+	if hasKey(received(), northAdmin) {
+		t.Error("the key is in a request")
+	}
 }
 
 func TestFormIsAbsentWhereTheKeyWouldNotBeSafe(t *testing.T) {

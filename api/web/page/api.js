@@ -11,7 +11,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
  *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[]}} Status
- * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string}} Vote
+ * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string,
+ *   validator?: string, power?: number}} Vote
  *   one with decided_at has passed in a block that is not final yet
  * @typedef {{bytes: number, growth_per_day: number, days_left?: number,
  *   organisations?: {name: string, share: number}[]}} StoreUsage
@@ -47,7 +48,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   missing?: string, contradicts?: boolean, conflicting_blocks?: string, organisation?: string,
  *   disconnected?: string}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
- *   silent?: string, conflict?: string}} Validators
+ *   silent?: string, conflict?: string, decided?: Vote[]}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
  *   organisation?: string, writer?: Writer, stranded_amount?: number}} Account
  * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer

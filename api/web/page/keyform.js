@@ -1,7 +1,7 @@
 // The form that gives this browser a key.
 
 import { h, setText } from "./dom.js";
-import { exportKey, forgetUnsaved, isUnsaved, makeKey, readKey, storedKey, storeKey } from "./keys.js";
+import { containsKey, exportKey, forgetUnsaved, isUnsaved, makeKey, readKey, storedKey, storeKey } from "./keys.js";
 import { saveAs } from "./ui.js";
 
 /**
@@ -42,6 +42,19 @@ export function administrationKeyWarning(writer) {
   return (writer?.state === "administrator" || writer?.state === "proposed") && h("p", { class: "caution", id: "adminwarning" },
     `This is an administration key of ${writer.organisation}, and this browser stores it unencrypted. Make sure that you have a copy, `,
     "delete it under “Your key” in Records, and use a key of your own. Admitting and revoking writers needs no stored key.");
+}
+
+/** Empties any field that gets a secret key but is not meant for one, because its text may be sent, stored or recorded. */
+export function refuseMisplacedKeys() {
+  document.addEventListener("input", ({ target: field }) => {
+    if (!(field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement)) return;
+    field.setCustomValidity("");
+    if (field.type === "password" || !containsKey(field.value)) return;
+    field.value = "";
+    field.setCustomValidity("This field is not meant for a secret key, so it has been emptied.");
+    field.reportValidity();
+    field.addEventListener("blur", () => field.setCustomValidity(""), { once: true });
+  }, { capture: true }); // before the field's own listeners
 }
 
 /**

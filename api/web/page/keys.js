@@ -57,7 +57,7 @@ export function readKey(text) {
  * @param {string} text
  */
 export function containsKey(text) {
-  return /CAESQ[A-Za-z0-9+/]{40}/.test(joinValue(text)); // LIBP2P and most of the seed
+  return /CAESQ[A-Za-z0-9+/]{40,86}(?![A-Za-z0-9+/])/.test(joinValue(text)); // LIBP2P, and from most of the seed to the whole key
 }
 
 /** @param {Key} key */

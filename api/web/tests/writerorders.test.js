@@ -130,4 +130,5 @@ test("an exported key is recognised in a name, whatever its seed", () => {
     assert.ok(containsKey(`Anna ${key}`));
   }
   assert.ok(!containsKey(`Anna, ${anna.address}`));
+  assert.ok(!containsKey("abCAESQ" + "cd".repeat(100)), "a longer text in base64 is no key");
 });
