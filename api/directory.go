@@ -17,6 +17,9 @@ import (
 // ServeDirectory calls use with a client of a data directory that no node uses. Only operations that
 // need no network work: those that read the chain, explain, backup and verify.
 func ServeDirectory(ctx context.Context, d *node.Directory, use func(*client.Client) error) error {
+	if d == nil || use == nil {
+		return errors.New("serve a data directory: the directory or the function to call is nil")
+	}
 	var failures strings.Builder
 	mux, listener, c := http.NewServeMux(), newPipeListener(), client.New("localhost")
 	c.Token, c.HTTP.Transport = rand.Text(), &http.Transport{DialContext: listener.dial, DisableCompression: true}

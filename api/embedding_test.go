@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -18,6 +19,11 @@ import (
 )
 
 func TestNodeRegistersNothingInItsHostProgram(t *testing.T) {
+	// The nodes of other tests have Reach on, and have added to the real default registry.
+	registry := prometheus.NewRegistry()
+	original := prometheus.DefaultRegisterer
+	prometheus.DefaultRegisterer = registry
+	t.Cleanup(func() { prometheus.DefaultRegisterer = original })
 	for _, metrics := range []bool{false, true} {
 		cfg := toyConfig()
 		cfg.Metrics = metrics
@@ -27,14 +33,12 @@ func TestNodeRegistersNothingInItsHostProgram(t *testing.T) {
 	if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, debugPath+"cmdline", nil)); pattern != "" {
 		t.Errorf("the default mux has the route %s", pattern)
 	}
-	families, err := prometheus.DefaultGatherer.Gather()
+	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range families {
-		if !strings.HasPrefix(f.GetName(), "go_") && !strings.HasPrefix(f.GetName(), "process_") {
-			t.Errorf("the default registry has the metric %s", f.GetName())
-		}
+		t.Errorf("the default registry has the metric %s", f.GetName())
 	}
 }
 
@@ -85,19 +89,32 @@ func TestWrongArgumentsAreErrors(t *testing.T) {
 	withSeed := client.NewSender(c, key.Seed(), client.SenderConfig{})
 	errorOf := func(_ any, err error) error { return err }
 	for name, err := range map[string]error{
-		"Serve":                   s.Serve(ctx, nil),
-		"SubmitBlock":             n.SubmitBlock(ctx, nil),
-		"SubmitTransaction":       n.SubmitTransaction(ctx, nil),
-		"Submit":                  errorOf(c.Submit(ctx, nil)),
-		"SubmitAll":               errorOf(c.SubmitAll(ctx, []*chain.Transaction{nil})),
-		"RenewReceipt":            errorOf(c.RenewReceipt(ctx, nil)),
-		"a zero client":           errorOf(new(client.Client).Status(ctx)),
-		"Record with a zero key":  errorOf(client.NewSender(c, keys.Key{}.Private(), client.SenderConfig{}).Record(ctx, "text")),
-		"Record with a seed":      errorOf(withSeed.Record(ctx, "text")),
-		"Resume with a seed":      errorOf(withSeed.Resume(ctx, client.SendOptions{}, chain.Hash{1})),
-		"ReadGenesis of no chain": errorOf(node.ReadGenesis(nil, t.TempDir())),
-		"ReadToken of no node":    errorOf(node.ReadToken(nil, t.TempDir())),
-		"Restore of no backup":    errorOf(node.Restore(ctx, nil, t.TempDir(), t.TempDir(), nil)),
+		"Serve":                    s.Serve(ctx, nil),
+		"SubmitBlock":              n.SubmitBlock(ctx, nil),
+		"SubmitTransaction":        n.SubmitTransaction(ctx, nil),
+		"Submit":                   errorOf(c.Submit(ctx, nil)),
+		"SubmitAll":                errorOf(c.SubmitAll(ctx, []*chain.Transaction{nil})),
+		"RenewReceipt":             errorOf(c.RenewReceipt(ctx, nil)),
+		"a zero client":            errorOf(new(client.Client).Status(ctx)),
+		"Record with a zero key":   errorOf(client.NewSender(c, keys.Key{}.Private(), client.SenderConfig{}).Record(ctx, "text")),
+		"Record with a seed":       errorOf(withSeed.Record(ctx, "text")),
+		"Resume with a seed":       errorOf(withSeed.Resume(ctx, client.SendOptions{}, chain.Hash{1})),
+		"a zero server":            new(Server).Serve(ctx, newPipeListener()),
+		"a zero sender":            errorOf(new(client.Sender).Record(ctx, "text")),
+		"Run of a zero node":       new(node.Node).Run(ctx),
+		"Close of a zero node":     new(node.Node).Close(),
+		"Record without a client":  errorOf(client.NewSender(nil, key, client.SenderConfig{Genesis: chain.Hash{1}}).Record(ctx, "text")),
+		"ProvedEnd":                errorOf(c.ProvedEnd(ctx, nil)),
+		"ServeDirectory of nil":    ServeDirectory(ctx, nil, func(*client.Client) error { return nil }),
+		"ServeDirectory for nil":   ServeDirectory(ctx, n.Directory, nil),
+		"Order":                    errorOf(job.Order(ctx, c, nil, chain.Transaction{}, nil)),
+		"job.Record":               errorOf(job.Record(ctx, c, nil, job.RecordOptions{Text: "text"})),
+		"Withdraw":                 errorOf(job.Withdraw(ctx, c, nil, "name", "reason")),
+		"Subject without a client": errorOf(job.Subject(ctx, nil, chain.Hash{1}.String())),
+		"CheckSeat":                errorOf(job.CheckSeat(ctx, c, nil, chain.Transaction{Amount: 1})),
+		"ReadGenesis of no chain":  errorOf(node.ReadGenesis(nil, t.TempDir())),
+		"ReadToken of no node":     errorOf(node.ReadToken(nil, t.TempDir())),
+		"Restore of no backup":     errorOf(node.Restore(ctx, nil, t.TempDir(), t.TempDir(), nil)),
 	} {
 		if err == nil {
 			t.Errorf("%s: want an error", name)

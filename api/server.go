@@ -230,6 +230,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if l == nil {
 		return errors.New("serve the API: the listener is nil")
 	}
+	if s.serving == nil {
+		return errors.Join(errors.New("serve the API: make the server with api.New"), l.Close())
+	}
 	if !s.serving.begin() {
 		return errors.Join(fmt.Errorf("serve the API on %s: this server has stopped: make another one with api.New", l.Addr()), l.Close())
 	}

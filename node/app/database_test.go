@@ -254,3 +254,12 @@ func TestStateWaitsForATableAsLongAsItIsInUse(t *testing.T) {
 		}
 	})
 }
+
+func TestApplicationThatWasNotOpenedReturnsErrors(t *testing.T) {
+	var a App
+	for name, err := range map[string]error{"Run": a.Run(t.Context()), "Read": a.Read(func(View) error { return nil }), "Close": a.Close()} {
+		if err == nil {
+			t.Errorf("%s: want an error", name)
+		}
+	}
+}

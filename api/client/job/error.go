@@ -39,7 +39,7 @@ const (
 	CodeLastBatch    Code = "last_batch"    // warning: the withdrawal holds only while the log does not go on
 )
 
-// The codes of [Order].
+// The codes of [Order], beside CodeOptions.
 const (
 	CodeNoQuorum Code = "no_quorum" // warning: too few validators would be online for a final block
 	CodeLastBond Code = "last_bond" // warning: no bond would be left that can make a validator

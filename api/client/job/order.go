@@ -21,6 +21,9 @@ import (
 // already, that is no error, and the Result has Done, but no transaction. If something may have been
 // sent, Order returns a Result also with an error.
 func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transaction, confirm func(warning *Error) error) (*Result, error) {
+	if s == nil {
+		return nil, errNilSender()
+	}
 	rules, err := s.Rules(ctx)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,9 @@ import (
 // CheckSeat returns a warning with CodeNoSeat if an order leaves its sender, t.From, with a bond that does not make it
 // a validator in the next epoch. It returns nil for all orders that change no bond. Call it to ask a user before [Order].
 func CheckSeat(ctx context.Context, node *client.Client, rules *chain.Rules, t chain.Transaction) (warning *Error, err error) {
+	if rules == nil {
+		return nil, errorf(CodeOptions, "the rules are nil: pass those of Sender.Rules")
+	}
 	o := parseOrder(&t)
 	if rules.Params.Consensus != "stake" || o.bond+o.Unbond == 0 {
 		return nil, nil

@@ -26,6 +26,10 @@ type Sender interface {
 	Send(context.Context, client.SendOptions, ...chain.Transaction) ([]client.Sent, error)
 }
 
+func errNilSender() error {
+	return errorf(CodeOptions, "the sender is nil: make one with client.NewSender")
+}
+
 // Result is what a job has sent.
 type Result struct {
 	// Sent is the transaction. Of an archive or a log, it is the last batch that has a receipt. It
