@@ -209,3 +209,39 @@ func TestVerifyReportsADamagedDecision(t *testing.T) {
 		t.Errorf("got %v, want a damaged row", err)
 	}
 }
+
+// A node names the recoveries that it has adopted, so a copy must not rest on an unsigned decision besides those.
+func TestCopyWithAnUnsignedDecisionIsRefusedUnlessThatIsAnAdoptedRecovery(t *testing.T) {
+	c := newToy(t, "toy")
+	blocks := c.chain(t, c.genesis, 3, 0)
+	recoveryAt := func(b *block) chain.Recovery {
+		return chain.Recovery{Block: b.Hash, Height: b.Height, Seq: 1, Validators: chain.Validators{c.address(0): 1}}
+	}
+	recovery := recoveryAt(blocks[1])
+	other := recovery
+	other.Validators = chain.Validators{c.address(1): 1}
+	decision := chain.Handover{Recovery: &recovery}
+	for name, test := range map[string]struct {
+		adopted []chain.Recovery
+		last    chain.Handover
+		want    error
+	}{
+		"adopted":                {[]chain.Recovery{recovery}, decision, nil},
+		"not adopted":            {nil, decision, errDamaged},
+		"another one is adopted": {[]chain.Recovery{other}, decision, errDamaged},
+		"a second one":           {[]chain.Recovery{recovery}, chain.Handover{Recovery: new(recoveryAt(blocks[2]))}, errDamaged},
+		"a second decision":      {[]chain.Recovery{recovery}, chain.Handover{Certificate: &chain.Certificate{Block: blocks[2].Hash, Height: 3, Seq: 1}}, errDamaged},
+	} {
+		s := open(t, vfs.NewMem(), c.rules)
+		commit(t, s, change(c.genesis, blocks[2], blocks...))
+		succeed(t, s.update(true, func(w *writer) error {
+			return errors.Join(w.setJSON(handoverKey(1), decision), w.setJSON(decisionKey, test.last))
+		}))
+		for _, r := range test.adopted {
+			succeed(t, s.Finality().SaveRecovery(r))
+		}
+		if _, err := s.QuickBackup(t.Context(), "backup", nil); !errors.Is(err, test.want) {
+			t.Errorf("%s: want %v, got %v", name, test.want, err)
+		}
+	}
+}
