@@ -40,6 +40,8 @@ func TestRecoveryCountsIfItIsNamedOrMostNodesHaveIt(t *testing.T) {
 		{"a tie of two recoveries", "a", "b", true},
 		{"most nodes have the blocks", "- -", "-", false},
 		{"a tie of blocks", "- -", "- -", true},
+		{"a recovery that does not count ends no tie", "-", "- a", true},
+		{"nor does it make one", "- -", "- a", false},
 		{"older nodes do not outvote a named recovery", "a!", "- - -", false},
 		{"nor the word that there was none", "-!", "- - -", false},
 		{"they lose against it", "- - -", "a!", true},
