@@ -26,8 +26,8 @@ type recoveryReader struct {
 
 // answerOf is the part of a result that the notice concerns, or must leave alone.
 type answerOf struct {
-	Result, Code string
-	Recoveries   []chain.Hash
+	Result, Code, Summary string
+	Recoveries            []chain.Hash
 }
 
 // ask runs a line with --json, and returns the answer and the exit status.
@@ -48,6 +48,9 @@ func (r recoveryReader) wantNotice(line string, status int) answerOf {
 	found, _ := r.ask(line)
 	if !slices.Equal(found.Recoveries, []chain.Hash{r.hash}) {
 		r.t.Errorf("%s: want the recovery in JSON, got %+v", line, found)
+	}
+	if strings.Count(found.Summary, unnamedRecovery) > 1 {
+		r.t.Errorf("%s: want the notice once, got %s", line, found.Summary)
 	}
 	return found
 }
@@ -75,7 +78,7 @@ func TestWhateverRestsOnAnUnnamedRecoverySaysSo(t *testing.T) {
 		lone := " --api " + virtualAddress(0)
 		h.check(os.WriteFile(filepath.Join(h.dir, "genesis.json"), h.nodes[0].Rules().Params.Canonical(), 0o600))
 		h.check(os.WriteFile(filepath.Join(h.dir, "report"), []byte("report"), 0o600))
-		d.want("record @report --key files --receipt @report.json"+lone, exitSuccess, "")
+		d.want("record @report --subject diploma --key files --receipt @report.json"+lone, exitSuccess, "")
 		d.want("record @app.log --lines --key log --receipt @app.jsonl"+lone, exitSuccess, "")
 		var key struct{ From string }
 		_, out, _ := execute(t, h.env, "verify", filepath.Join(h.dir, "report.json"), "--json", "--api", "off")
@@ -118,6 +121,8 @@ func TestWhateverRestsOnAnUnnamedRecoverySaysSo(t *testing.T) {
 			t.Errorf("want the recovery in the status, got %+v", found)
 		}
 		r.wantNoNotice("status" + honest)
+		d.want("withdraw diploma --key files --wait"+lone+named, exitSuccess, "")
+		r.wantOnlyANotice(export+lone, exitSuccess) // It quotes the verdict on that record.
 		r.checkRoute(h)
 		r.checkRestore(h)
 	})

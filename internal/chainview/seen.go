@@ -43,6 +43,10 @@ func (s *Seen) add(hashes []chain.Hash) {
 	}
 }
 
+// IsOutermost reports whether nobody else watches the calls. Only that watcher reports the recoveries, so that a
+// result which quotes others says it once.
+func (s *Seen) IsOutermost() bool { return s.outer == nil }
+
 // Hashes returns each recovery once, in the order in which the answers have shown them.
 func (s *Seen) Hashes() []chain.Hash {
 	s.mu.Lock()

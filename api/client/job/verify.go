@@ -88,7 +88,9 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 			}
 			readCheckpoints(ctx, r, &known)
 		}
-		known.Adopted = slices.Concat(known.Adopted, seen.Hashes())
+		if seen.IsOutermost() {
+			known.Adopted = slices.Concat(known.Adopted, seen.Hashes())
+		}
 		return record.Verify(receipt, known), ctx.Err()
 	}
 	switch file.Kind {
