@@ -29,7 +29,7 @@ var mayNameFlags = []string{
 	"node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go", "node/internal/hashlimit/hashlimit.go",
 	"node/mining.go",
 	// Command lines that are data.
-	"internal/group/ballot/ballot.go", "internal/group/founding/state.go", "node/nodetest/nodetest.go",
+	"internal/group/ballot/open.go", "internal/group/founding/state.go", "node/nodetest/nodetest.go",
 	// Errors of applications, which report does not see. They are about the node's flags.
 	"node/app/app.go", "node/app/explain.go",
 }

@@ -56,7 +56,7 @@ func (f *File) writeDoubts(doubts []doubt) error {
 		return err
 	}
 	if len(raw) > receiptfile.MaxNotesBytes { // or the next start could not read it
-		return fmt.Errorf("the node lacks more batches than %s can note: name a node that has them with --api", f.doubtsPath())
+		return fmt.Errorf("the node lacks more batches than %s can note: use a node that has them", f.doubtsPath())
 	}
 	return safefile.Replace(safefile.OS{}, f.doubtsPath(), raw)
 }
