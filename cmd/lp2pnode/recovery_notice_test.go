@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,8 +27,8 @@ type recoveryReader struct {
 
 // answerOf is the part of a result that the notice concerns, or must leave alone.
 type answerOf struct {
-	Result, Code, Summary string
-	Recoveries            []chain.Hash
+	Result, Code, Summary, Basis string
+	Recoveries                   []chain.Hash
 }
 
 // ask runs a line with --json, and returns the answer and the exit status.
@@ -111,6 +112,9 @@ func TestWhateverRestsOnAnUnnamedRecoverySaysSo(t *testing.T) {
 			d.want(current+refused, exitUsage, "^NOT PROVED YET: [^\n]*the node has other recoveries")
 			d.want(offline+refused, exitSuccess, "^VALID: [^\n]*but the node has other recoveries\n")
 			d.want(series+refused, exitUsage, "node_silent: the node has other recoveries")
+			if found, _ := r.ask(series + refused); !regexp.MustCompile(`The node was not checked: .*recovery.* [0-9a-f]{64}`).MatchString(found.Basis) {
+				t.Errorf("%s: want the hash in the basis of the audit, got %s", refused, found.Basis)
+			}
 		}
 		d.want("record --text refused --key files --wait"+honest+named, exitFailure, "has not adopted the recovery "+r.hash.String())
 		d.want("withdraw report --key files"+lone+" --recovery none", exitFailure, "a recovery that you have not named")

@@ -53,6 +53,7 @@ func Advice(unnamed []chain.Hash) string {
 		names = append(names, "the recovery "+hash.String())
 	}
 	return fmt.Sprintf("This copy of the chain depends on %s. Nobody signs a recovery, so one operator can make one alone and leave out records. "+
-		"Ask the operators of other validators which recoveries they have agreed on, and pass their answer to verify as --recovery HASH or --recovery none.",
+		"Ask the operators of other validators which recoveries they have agreed on, and check receipts with their answer: "+
+		"lp2pnode verify --recovery HASH, or lp2pnode verify --recovery none if there was none.",
 		strings.Join(names, " and "))
 }
