@@ -156,6 +156,9 @@ func TestAdministratorAdmitsAndRevokesAClerkAcrossAnOutageAndAReload(t *testing.
 	admin.pressButton(`button[data-key="` + string(annasKey) + `"]`)
 	admin.awaitText("#order h2", "Revoke the key of Anna?")
 	admin.awaitText("#order", "Contract 17.pdf")
+	if got := eval[string](admin, `document.querySelector("#outcomes").textContent`); strings.Contains(got, "Anna") || !strings.Contains(got, "Ben will be") {
+		t.Errorf("want only the order that waits below the next question, got %q", got)
+	}
 	admin.checkWords("revocation")
 	admin.enterKey(exportedSeed(northAdmin))
 	admin.awaitText("#outcomes", "Anna will be revoked when")
@@ -215,6 +218,7 @@ func TestFormSendsNothingThatTheAdministratorCannotMean(t *testing.T) {
 	} {
 		b.enterKey(key)
 		b.awaitText("#order .error", refusal)
+		b.awaitText("#order .error", "“lp2pnode key export admin --no-passphrase”")
 	}
 	eval[string](b, `document.querySelector("#holder").value = `+quote(exportedSeed(northAdmin))) // An extension may send no event.
 	b.enterKey(exportedSeed(northAdmin))
@@ -224,8 +228,10 @@ func TestFormSendsNothingThatTheAdministratorCannotMean(t *testing.T) {
 		t.Error("the browser has the administration key")
 	}
 
+	n.receipt(n.send(clerk, chain.Transaction{Data: `{"files":2,"root":"` + strings.Repeat("ab", 32) + `"}`}).ID())
 	b.pressButton(`button[data-key="` + string(clerksKey) + `"]`)
 	b.awaitText("#order h2", "Revoke this key?")
+	b.awaitText("#order", "is: an archive of 2 files")
 	n.receipt(n.order(northAdmin, chain.RevokeWriterOrder(clerksKey, 1)).ID())
 	b.enterKey(exportedSeed(northAdmin))
 	b.awaitText("#outcomes", "stays marked as stolen since block 1. Nothing was sent.")
@@ -270,9 +276,12 @@ func TestFormIsAbsentWhereTheKeyWouldNotBeSafe(t *testing.T) {
 		return map[string]any{"validators": []map[string]any{{"address": n.ID(), "power": 1, "own": true, "connected": true, "organisation": "south"}}}
 	})
 	ended := n.withFields("/v1/status", func(int) map[string]any { return map[string]any{"ended": map[string]any{"height": 2, "timestamp": 1}} })
+	ending := n.withFields("/v1/status", func(int) map[string]any {
+		return map[string]any{"votes": []map[string]any{{"kind": "end", "goal": "end the ledger", "detail": "it is decided", "decided_at": 9}}}
+	})
 	for page, want := range map[string]int{
 		n.url + "/#/organisations/north": 2, n.url + "/?#/organisations/nobody": 0, ended + "/#/organisations/north": 0,
-		ofSouth + "/#/organisations/north": 0, ofSouth + "/?#/organisations/south": 1,
+		ofSouth + "/#/organisations/north": 0, ofSouth + "/?#/organisations/south": 1, ending + "/#/organisations/north": 0,
 	} {
 		b.open(page)
 		if got := eval[int](b, controls); got != want {

@@ -177,6 +177,15 @@ export function recordSummary({ subject, file, text = "", withdrawn }) {
 }
 
 /**
+ * Returns what a record from the node's list says, in one line.
+ * @param {import("./api.js").RecordEntry} r
+ */
+export function entrySummary(r) {
+  const batch = !r.withdrawal && batchOf(r.text ?? "");
+  return recordSummary({ ...r, text: batch ? batchSummary(batch) : r.text, withdrawn: r.withdrawal });
+}
+
+/**
  * Returns what a transaction records, in one line.
  * @param {string} data
  */

@@ -93,7 +93,8 @@ function voteSummary({ votes = [], waiting_votes: waiting = [] }) {
   if (decided) return `The validators have decided to ${decided.goal}, but that is not final yet.`;
   if (waiting.length > 0) return "A vote waits for this node’s operator.";
   if (votes.length > 1) return `${count(votes.length)} votes of the validators are open.`;
-  return votes.length === 1 ? `The validators are voting on whether to ${votes[0].goal}.` : "";
+  const other = votes.find((vote) => vote.kind !== "end"); // impactOf tells of the end
+  return other ? `The validators are voting on whether to ${other.goal}.` : "";
 }
 
 /**
@@ -110,8 +111,9 @@ function summaryOf(st, validators) {
     return { tone: isPressing ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", voteSummary(st) || nodeSummary(st)), details] };
   }
   const isDeciding = st.votes?.some((vote) => vote.decided_at && vote.kind !== "end"); // the words tell of the end
+  const rest = isDeciding || recording === "works" ? voteSummary(st) : "";
   const isCalm = recording === "ended" && !st.problems?.length;
-  return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words, isDeciding ? voteSummary(st) : ""), details] };
+  return { tone: isCalm ? "calm" : recording === "paused" ? "wrong" : "busy", parts: [headline(words, rest), details] };
 }
 
 /**

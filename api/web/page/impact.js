@@ -132,6 +132,14 @@ function doubtOf(st, all, codes) {
 }
 
 /**
+ * Reports whether the validators have decided to end the ledger. No transaction after that vote will be completed.
+ * @param {Status | null} st
+ */
+export function isEnding(st) {
+  return Boolean(st?.votes?.some((vote) => vote.kind === "end" && vote.decided_at));
+}
+
+/**
  * Returns what a node's state means for recording. It says that recording is paused only if the node itself has found
  * that, because a validator that seems absent may still vote through other peers.
  * @param {Status} st @param {import("./api.js").Validators | null} validators @returns {Impact}
@@ -148,7 +156,7 @@ export function impactOf(st, validators) {
     return { recording: "doubtful", words: "The validators have removed this node’s organisation, whose keys cannot record any more." };
   }
   const outage = outageOf(st, all, codes);
-  if (st.votes?.some((vote) => vote.kind === "end" && vote.decided_at)) { // no record after that vote will be completed
+  if (isEnding(st)) {
     const words = `The validators have decided to end this ledger, so it takes no new records, but that is not final yet${outage ? ", because " + outage.cause : ""}.`;
     return { recording: "paused", words };
   }
@@ -159,5 +167,7 @@ export function impactOf(st, validators) {
   const { absent } = absenceOf(all, codes, false);
   if (absent.length > 0) return { recording: "works", words: `Recording works, although ${describeAbsent(absent)}.` };
   const needsOperator = codes.size > 0 || st.duplicate || st.time_warning || all.some(({ state }) => state === "equivocated");
-  return { recording: "works", words: needsOperator ? "Recording works, but this node needs its operator’s attention." : "" };
+  if (needsOperator) return { recording: "works", words: "Recording works, but this node needs its operator’s attention." };
+  const mayEnd = st.votes?.some((vote) => vote.kind === "end");
+  return { recording: "works", words: mayEnd ? "Recording works, but a vote to end this ledger is open." : "" };
 }

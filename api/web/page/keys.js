@@ -29,23 +29,31 @@ function keyOfSeed(seed) {
 }
 
 /**
+ * Says how to get a key as a line of text.
+ * @param {string} name of the key on the command line, or "" for the default key
+ */
+export function exportAdvice(name) {
+  return `Paste the line that “lp2pnode key export ${name && name + " "}--no-passphrase” prints.`;
+}
+
+/**
  * Parses an exported key.
- * @param {string} text
+ * @param {string} text @param {string} [name] of the expected key on the command line, for the advice in an error
  * @returns {Key}
  */
-export function readKey(text) {
+export function readKey(text, name = "") {
   const joined = joinValue(text);
   if (joined.startsWith("-----BEGINAGE")) {
-    throw new Error("This key is encrypted. Export it with `lp2pnode key export --no-passphrase` first.");
+    throw new Error("This key is encrypted. " + exportAdvice(name));
   }
   let bytes;
   try {
     bytes = fromBase64(joined);
   } catch {
-    throw new Error("This is not a key. Paste the line that `lp2pnode key export --no-passphrase` prints.");
+    throw new Error("This is not a key. " + exportAdvice(name));
   }
   if (bytes.length !== 68 || !sameBytes(bytes.slice(0, 4), LIBP2P)) {
-    throw new Error("This is not an Ed25519 key in libp2p’s format. Paste the line that `lp2pnode key export --no-passphrase` prints.");
+    throw new Error("This is not an Ed25519 key in libp2p’s format. " + exportAdvice(name));
   }
   const key = keyOfSeed(bytes.slice(4, 36));
   if (!sameBytes(key.public, bytes.slice(36))) throw new Error("The key is damaged: its public key does not match.");

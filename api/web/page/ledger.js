@@ -3,7 +3,7 @@
 
 import { get, nodeTime } from "./api.js";
 import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
-import { batchOf, batchSummary, bytes, clock, count, duration, nodeName, plural, recordSummary, short } from "./format.js";
+import { bytes, clock, count, duration, entrySummary, nodeName, plural, short } from "./format.js";
 import { hasOverdueBlock, isOverdue } from "./history.js";
 import { impactOf } from "./impact.js";
 import { howToJoin } from "./join.js";
@@ -78,8 +78,7 @@ function storeFacts({ store, notes = [] }) {
  * @param {boolean} isStalled whether earlier records are overdue, which marks a new one at once
  */
 function recordRow(r, isStalled) {
-  const batch = !r.withdrawal && batchOf(r.text ?? "");
-  const what = recordSummary({ ...r, text: batch ? batchSummary(batch) : r.text, withdrawn: r.withdrawal });
+  const what = entrySummary(r);
   const [day, time] = clock(r.timestamp).split(" ");
   return [
     h("a", { href: "#/tx/" + r.id, title: what }, what),

@@ -3,7 +3,7 @@
 import { get, Problem } from "./api.js";
 import { CSV_HEADER, csvLine } from "./csv.js";
 import { fill, h, setText, throttled, update, whileUnused } from "./dom.js";
-import { batchOf, batchSummary, count, plural, recordSummary } from "./format.js";
+import { count, entrySummary, plural } from "./format.js";
 import { isOverdue, noRecord, statusTag } from "./history.js";
 import { trimValue } from "./input.js";
 import { firstInstant, lastInstant } from "./period.js";
@@ -56,8 +56,7 @@ async function loadPage(filters, place, signal, progress) {
 
 /** @param {RecordEntry} r @param {RecordPage} page @param {import("./api.js").Status | null} status */
 function recordRow(r, page, status) {
-  const batch = !r.withdrawal && batchOf(r.text ?? "");
-  const what = recordSummary({ file: r.file, text: batch ? batchSummary(batch) : r.text, withdrawn: r.withdrawal });
+  const what = entrySummary({ ...r, subject: "" });
   return [
     h("span", {}, h("a", { href: "#/tx/" + r.id }, what),
       r.subject && [" about ", h("a", { href: "#/history/" + encodeURIComponent(r.subject) }, r.subject)]),

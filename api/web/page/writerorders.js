@@ -8,7 +8,7 @@ import { canonical } from "./canonical.js";
 import { verifySignatureFast } from "./ed25519.js";
 import { count } from "./format.js";
 import { joinValue } from "./input.js";
-import { sign } from "./keys.js";
+import { exportAdvice, sign } from "./keys.js";
 import { nextChange, settledHeight } from "./lookup.js";
 import { orderOf, requestBytes } from "./orders.js";
 import { confirmRelease } from "./stranded.js";
@@ -23,6 +23,9 @@ import { confirmRelease } from "./stranded.js";
  * @property {boolean} isCandidate the validators are voting on the key as an administration key
  * @property {number} finalHeight
  */
+
+/** The name under which the commands found and join store the administration key. */
+export const ADMINISTRATION_KEY = "admin";
 
 const MAX_TEXT = 100_000; // characters of a pasted message
 const QUOTE_MARKS = /^[ \t>]+/gm;
@@ -147,7 +150,9 @@ export async function situationOf(order, organisation) {
 export async function signOrder(order, organisation, key, genesis) {
   const situation = await situationOf(order, organisation);
   const { administrator } = situation;
-  if (key.address !== administrator.address) throw new Error(`This is not the administration key of ${organisation}. Nothing was sent.`);
+  if (key.address !== administrator.address) {
+    throw new Error(`This is not the administration key of ${organisation}. Nothing was sent. ${exportAdvice(ADMINISTRATION_KEY)}`);
+  }
   const needless = whyNeedless(order, organisation, situation);
   if (needless) return { needless };
   confirmRelease(administrator);

@@ -135,7 +135,13 @@ test("no record is promised once the validators have decided to end the ledger",
   assert.deepEqual(impactOf({ ...status([]), votes }, ALL_UP), { recording: "paused", words: decided + "." });
   assert.deepEqual(impactOf({ ...status(["validators_missing"]), votes }, TWO_OFF),
     { recording: "paused", words: decided + ", because south and west are offline." });
-  assert.equal(impactOf({ ...status([]), votes: [{ kind: "end" }, { kind: "validator", decided_at: 12 }] }, ALL_UP).words, "");
+  assert.equal(impactOf({ ...status([]), votes: [{ kind: "validator", decided_at: 12 }] }, ALL_UP).words, "");
+});
+
+test("an open vote to end the ledger is not shown in green", () => {
+  const st = { ...status([]), votes: [{ kind: "end" }, { kind: "validator", decided_at: 12 }] };
+  assert.deepEqual(impactOf(st, ALL_UP), { recording: "works", words: "Recording works, but a vote to end this ledger is open." });
+  assert.deepEqual(indicatorOf(st, ALL_UP), { word: "live", tone: "busy" });
 });
 
 test("the keyless validator is no member, but its power counts", () => {
