@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
@@ -59,20 +60,29 @@ func (c *checker) checkVotesToEnd(ctx context.Context) (results []Result) {
 	if err != nil {
 		return nil // checkValidators reports it
 	}
-	var seen []chain.Ballot
 	for _, p := range v.Proposals {
-		if !ballot.Ends(v, p.Ballot) || slices.Contains(seen, p.Ballot) {
+		if !ballot.Ends(v, p.Ballot) || slices.Contains(c.votesToEnd, p.Ballot) {
 			continue
 		}
-		seen = append(seen, p.Ballot)
-		fix := "unless the ledger should end now, ask those validators' operators to run lp2pnode validator withdraw " +
-			"with the --data-dir of this ledger"
+		c.votesToEnd = append(c.votesToEnd, p.Ballot)
+		const ask = "ask those validators' operators to run lp2pnode validator withdraw with the --data-dir of this ledger"
+		fix := "unless the ledger should end now, " + ask
+		for _, vote := range c.status.Votes {
+			if vote.Waiting && isOn(vote, p.Ballot) {
+				fix = vote.Fix + "; otherwise, " + ask
+			}
+		}
 		if ballot.HasCast(v, chain.Address(c.status.PeerID), p.Ballot) {
 			fix = "unless the ledger should end now, take your vote back with lp2pnode validator withdraw --data-dir " + c.nodeDirArgument()
 		}
 		results = append(results, problem(fix, "a vote to end the ledger is open, and never expires: %s", job.Count(p.Ballot, v, nil)))
 	}
 	return results
+}
+
+// isOn reports whether a vote of the status is the one on a ballot that ends the ledger.
+func isOn(vote client.Vote, b chain.Ballot) bool {
+	return vote.Kind == ballot.KindEnd && vote.Validator == b.Validator && vote.Power == b.Power
 }
 
 // nodeDirArgument returns the running node's directory for a suggested command, or a placeholder if the node does not

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -21,7 +22,9 @@ func (c *checker) checkVotes(context.Context) (results []Result) {
 	for _, vote := range ballot.InStatus(c.status) {
 		switch {
 		case vote.Waiting:
-			results = append(results, ok("%s; %s", vote.Detail, vote.Fix))
+			r := ok("%s; %s", vote.Detail, vote.Fix)
+			r.Repeated = slices.ContainsFunc(c.votesToEnd, func(b chain.Ballot) bool { return isOn(vote, b) })
+			results = append(results, r)
 		case vote.Kind != ballot.KindEnd:
 			results = append(results, ok("%s", vote.Detail))
 		case vote.DecidedAt > 0: // checkVotesToEnd has the open ones.
