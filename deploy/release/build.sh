@@ -70,7 +70,7 @@ build_site() {
 # build_javascript packs what package.json lists, with the version of the program.
 build_javascript() {
 	mkdir "$work/package"
-	cp -r --parents LICENSE README.md api/web "$work/package"
+	cp -r --parents LICENSE README.md docs/develop.md api/web "$work/package"
 	sed -E "s/(\"version\": \")[^\"]*/\1$VERSION/" package.json >"$work/package/package.json"
 	(cd "$work/package" && npm pack --offline --no-update-notifier --loglevel error --cache "$work/npm" --pack-destination "$OUT")
 	built+=("lp2pnode-$VERSION.tgz")

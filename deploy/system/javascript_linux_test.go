@@ -60,10 +60,15 @@ func TestProgramsVerifyReceiptsAsWritten(t *testing.T) {
 	p.expect("node kinds.mjs", `^(valid north\n){4}differs undefined\n$`)
 
 	date := p.field("lp2pnode verify receipt.json --genesis genesis.json --api off", "date")
-	p.expect("node example.mjs", "^"+date+" north\n$")
-	p.expect(python()+" example.py", "^valid\n$")
+	p.stop()
+	p.start("lp2pnode --genesis union.json --api-auth token")
+	p.expect("! node example.mjs 2>&1", "Error: the node answers 401: .*token")
+	withToken := "LP2P_TOKEN=" + p.field("lp2pnode token add app", "token")
+	p.expect(withToken+" node example.mjs", "^"+date+" north\n$")
 	p.output("lp2pnode withdraw order-1043 --wait")
-	p.expect("! node example.mjs 2>&1", "(?s)^"+date+" north\n.*Error: the status of the record is withdrawn")
+	p.expect("! "+withToken+" node example.mjs 2>&1", "(?s)^"+date+" north\n.*Error: the status of the record is withdrawn")
+	p.output(`rm receipt.json && lp2pnode record --text "order 1042 is paid" --receipt receipt.json`)
+	p.expect(python()+" example.py", "^valid\n$")
 	p.output("cp report.json receipt.json")
 	p.expect("! node example.mjs 2>&1", "Error: NOT VALID: ")
 	p.expect("! "+python()+" example.py 2>&1", "ValueError: differs")
@@ -102,6 +107,8 @@ func (p *programmer) installPackage() {
 	for _, source := range sources {
 		p.output(fmt.Sprintf("rm -rf node_modules package*.json && npm install --prefix . --offline --no-audit --no-update-notifier %q", source))
 		p.expect("ls node_modules", "^lp2pnode\n$")
+		manual := p.expect("cat node_modules/lp2pnode/README.md", `\((\S+)#verify-in-your-program\)`)
+		p.expect("cat node_modules/lp2pnode/"+manual, "\n## Verify in your program\n")
 		p.expect(`node --input-type=module -e 'console.log(Object.keys(await import("lp2pnode")).join());
 			await import("lp2pnode/api/web/page/check.js").catch((error) => console.log(error.code))'`, "^verify\nERR_PACKAGE_PATH_NOT_EXPORTED\n$")
 	}
