@@ -170,6 +170,7 @@ func TestRecordThatWaitsBehindGivenUpNoncesIsFreed(t *testing.T) {
 		h.cut(0) // Otherwise its records reach the others by gossip.
 		h.nodes[0].cfg.MineAlone = true
 		h.adopt(h.nodes[0], recovery)
+		h.nodes[1].stop() // The recovery counts only while most nodes that answer have it.
 		for _, name := range []string{"lone-1_", "lone-3_"} {
 			if !h.try(0, name) {
 				t.Fatal("cannot record at the lone node")
@@ -185,6 +186,8 @@ func TestRecordThatWaitsBehindGivenUpNoncesIsFreed(t *testing.T) {
 			done <- h.recordFile(ctx, "waiting-5_")
 		}()
 		h.await("the record", func() bool { return h.nodes[0].Ledger().Pool().Len() > 0 })
+		h.ledger = h.nodes[1:]
+		h.start(h.nodes[1])
 		h.start(h.nodes[2])
 		h.start(h.nodes[3])
 		succeeded := <-done

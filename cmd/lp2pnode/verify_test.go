@@ -104,7 +104,11 @@ func checkVectorsInTheCommand(t *testing.T, file string) {
 			check(v.Want["alone"], v.Codes["alone"], "--api", "off")
 			check(v.Want["genesis"], v.Codes["genesis"], "--api", "off", "--genesis", genesis)
 			check(v.Want["genesis"], v.Codes["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
-			check(v.Want["node"], v.Codes["node"], "--api", c.url)
+			anchor := "node"
+			if v.Options["recovery"] != "" {
+				anchor = "alone" // The command refuses the node, which has not adopted the recovery.
+			}
+			check(v.Want[anchor], v.Codes[anchor], "--api", c.url)
 			check(v.Want["node"], v.Codes["node"], "--api", c.url, "--genesis", genesis)
 			check("NOT VALID", "", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
 		}
