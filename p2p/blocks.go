@@ -60,28 +60,30 @@ func (g *gossip) relayBlock(ctx context.Context, message []byte, b *checkedBlock
 	return pubsub.ValidationAccept
 }
 
-// readBlock returns the block of a message in either form, if its header fits its parent. It calls
-// known as soon as it has the hash.
-func (g *gossip) readBlock(ctx context.Context, from peer.ID, message []byte, known func(chain.Hash)) (*chain.Block, error) {
+// decodedBlock is a message of the topic blocks, which has one of two forms.
+type decodedBlock struct {
+	header  *chain.Header
+	whole   *chain.Block        // or nil
+	compact *chain.CompactBlock // or nil
+}
+
+// decodeBlock applies the rules that need nothing but the message, such as the proof of work.
+func (g *gossip) decodeBlock(message []byte) (decodedBlock, error) {
 	if formOf(message) == wholeForm {
 		b, err := g.decodeWhole(message)
 		if err != nil {
-			return nil, reputation.DecodeError(message, err)
+			return decodedBlock{}, reputation.DecodeError(message, err)
 		}
-		known(b.Hash)
-		return b, g.checkHeader(ctx, from, &b.Header)
+		return decodedBlock{header: &b.Header, whole: b}, nil
 	}
 	compact, err := g.n.rules.DecodeCompactBlock(message)
 	if err != nil {
-		return nil, reputation.DecodeError(message, err)
+		return decodedBlock{}, reputation.DecodeError(message, err)
 	}
-	known(compact.Hash)
-	if err := g.checkHeader(ctx, from, &compact.Header); err != nil {
-		return nil, err
-	}
-	return g.rebuildBlock(ctx, from, compact)
+	return decodedBlock{header: &compact.Header, compact: compact}, nil
 }
 
+// decodeWhole is Rules.DecodeBlock, but skips the signatures that the mempool has checked already.
 func (g *gossip) decodeWhole(message []byte) (*chain.Block, error) {
 	if pool, ok := g.n.pool.(wiring.BlockDecoder); ok {
 		return pool.DecodeBlock(message)
@@ -97,36 +99,32 @@ func (g *gossip) checkHeader(ctx context.Context, from peer.ID, h *chain.Header)
 	return err
 }
 
-// checkBlock reads and checks a block. After nil, GossipSub relays it, and addLoop adds it
-// to the ledger.
-func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message) error {
-	n, began := g.n, time.Now()
-	var hash chain.Hash
-	defer func() { g.checks.end(hash) }()
-	b, err := g.readBlock(ctx, from, m.GetData(), func(h chain.Hash) {
-		hash = h
-		g.checks.begin(h)
-	})
-	if err != nil {
-		return err
-	}
-	decode, age := time.Since(began), n.cfg.Now().Sub(time.UnixMilli(int64(b.Timestamp)))
-	n.cfg.Observe(StageDecode, decode)
-	n.cfg.Observe(StageReceived, age)
-	n.log.Debug("block received", "height", b.Height, "hash", b.Hash, "peer", from,
+// observeReceived reports how long a block took to arrive and to be decoded.
+func (g *gossip) observeReceived(b *chain.Block, from peer.ID, decode time.Duration) {
+	age := g.ageOf(b)
+	g.n.cfg.Observe(StageDecode, decode)
+	g.n.cfg.Observe(StageReceived, age)
+	g.n.log.Debug("block received", "height", b.Height, "hash", b.Hash, "peer", from,
 		"bytes", len(b.Raw()), "since_timestamp", age, "decode", decode)
-	if err = n.ledger.CheckBlock(gossipSource(from), b); err != nil {
-		// The node's own chain may have moved on while the block arrived. A download that waits for it can still use it.
-		if errors.Is(err, chain.ErrPolicy) && decode >= downloads.Trial && n.rules.VerifyTransactions(b.Transactions) == nil {
-			g.recent.Add(b.Hash, b.Raw())
-		}
-		return err
+}
+
+// observeAccepted reports how long a block took until it could be relayed.
+func (g *gossip) observeAccepted(b *chain.Block) {
+	age := g.ageOf(b)
+	g.n.cfg.Observe(StageAccepted, age)
+	g.n.log.Debug("block relayed", "height", b.Height, "hash", b.Hash, "since_timestamp", age)
+}
+
+func (g *gossip) ageOf(b *chain.Block) time.Duration {
+	return g.n.cfg.Now().Sub(time.UnixMilli(int64(b.Timestamp)))
+}
+
+// keepIfOvertaken keeps a block that arrived so slowly that the node's own chain has moved on, and the ledger has
+// refused it. A download that waits for the block can still use it.
+func (g *gossip) keepIfOvertaken(b *chain.Block, refusal error, took time.Duration) {
+	if errors.Is(refusal, chain.ErrPolicy) && took >= downloads.Trial && g.n.rules.VerifyTransactions(b.Transactions) == nil {
+		g.recent.Add(b.Hash, b.Raw())
 	}
-	m.ValidatorData = &checkedBlock{b, from}
-	age = n.cfg.Now().Sub(time.UnixMilli(int64(b.Timestamp)))
-	n.cfg.Observe(StageAccepted, age)
-	n.log.Debug("block relayed", "height", b.Height, "hash", b.Hash, "since_timestamp", age)
-	return nil
 }
 
 // addLoop adds the blocks to the ledger that gossip has relayed.

@@ -29,7 +29,7 @@ type Finality interface {
 // finalityRequest is a request line of /lp2p/finality/1.
 type finalityRequest []byte
 
-func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) error {
+func (g *gossip) addVote(from peer.ID, m *pubsub.Message) error {
 	if g.voteFilter != nil {
 		return g.voteFilter.AddVote(from, m.Message)
 	}

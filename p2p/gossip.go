@@ -3,7 +3,6 @@ package p2p
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -83,10 +82,8 @@ type gossip struct {
 	txMesh map[peer.ID]struct{}    // guarded by mu; of the topic transactions
 }
 
-// topic is how one topic is validated.
+// topic has the limits on the validation of one topic.
 type topic struct {
-	check         func(ctx context.Context, from peer.ID, m *pubsub.Message) error // returns why a message is not relayed
-	reason        reputation.Reason                                                // to report for a message that breaks a rule
 	limit         func(*reputation.Limits) *rate.Limiter
 	maxValidators int32
 	validating    atomic.Int32 // messages, from the moment at which GossipSub marks them as seen
@@ -126,18 +123,18 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	h := frames.Rewrite(patientHost{n.host}, rewriters...)
 	g.topics = map[string]*topic{
 		topicBlocks: {
-			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),
-			limit: func(l *reputation.Limits) *rate.Limiter { return l.Blocks },
+			maxValidators: int32(blockValidators(n.rules.Params)),
+			limit:         func(l *reputation.Limits) *rate.Limiter { return l.Blocks },
 		},
 		topicTransactions: {
-			check: g.addTransaction, reason: reputation.ReasonBadTransaction, maxValidators: txValidators,
-			limit: func(l *reputation.Limits) *rate.Limiter { return l.Transactions },
+			maxValidators: txValidators,
+			limit:         func(l *reputation.Limits) *rate.Limiter { return l.Transactions },
 		},
 	}
 	if n.cfg.Finality != nil {
 		g.topics[topicFinality] = &topic{
-			check: g.addVote, reason: reputation.ReasonBadVote, maxValidators: voteValidators,
-			limit: func(l *reputation.Limits) *rate.Limiter { return l.Votes },
+			maxValidators: voteValidators,
+			limit:         func(l *reputation.Limits) *rate.Limiter { return l.Votes },
 		}
 	}
 	names := slices.Sorted(maps.Keys(g.topics))
@@ -290,103 +287,6 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	} else if g.voteFilter != nil {
 		g.voteFilter.NoteAuthor(from, rpc.Publish)
 	}
-}
-
-// validate is GossipSub's validator of all topics. Messages that this node publishes are
-// accepted: they come from its ledger.
-func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	n, name := g.n, m.GetTopic()
-	if from == n.host.ID() {
-		if m.ValidatorData == nil { // otherwise it was counted when it arrived
-			g.count(name, "own", "", 1)
-		}
-		return pubsub.ValidationAccept
-	}
-	t := g.topics[name]
-	defer t.validating.Add(-1)
-	t.byPeer.add(from, 1)
-	defer t.byPeer.add(from, -1)
-	t.limit(n.reputation.Limits(from)).Reserve() // this may exceed the limit; inspect then removes what follows
-	err := n.safely(func() error { return t.check(ctx, from, m) })
-	if ctx.Err() != nil { // The node has stopped while the message waited, and its store may be closed.
-		return pubsub.ValidationIgnore
-	}
-	result := g.recordResult(name, from, t.reason, err)
-	if b, ok := m.ValidatorData.(*checkedBlock); ok && result == pubsub.ValidationAccept {
-		return g.relayBlock(ctx, m.GetData(), b)
-	}
-	return result
-}
-
-// recordResult counts a message whose check has returned err. If the message breaks a rule, its
-// sender is reported for this reason.
-func (g *gossip) recordResult(name string, from peer.ID, reason reputation.Reason, err error) pubsub.ValidationResult {
-	n, rule := g.n, ruleOf(err)
-	if rule == ruleInternal && !errors.Is(err, errPanic) { // which safely has logged
-		n.log.Error("cannot check gossip", "topic", name, "peer", from, "error", err)
-	}
-	switch {
-	case err == nil:
-		g.count(name, "accept", "", 1)
-		return pubsub.ValidationAccept
-	case breaksRule(err):
-		g.count(name, "reject", rule, 1)
-		n.reputation.ReportFailure(from, reason, err)
-		return pubsub.ValidationReject
-	}
-	g.count(name, "ignore", rule, 1)
-	return pubsub.ValidationIgnore
-}
-
-// breaksRule reports whether the sender of a message is to blame for an error (protocol
-// §8): the message breaks a rule that the sender could check, whatever its state and clock.
-// The sender of a block of a later version may be newer than this node.
-func breaksRule(err error) bool {
-	return errors.Is(err, chain.ErrInvalid) && !reputation.IsNewerVersion(err)
-}
-
-// The labels of counters for messages that are not relayed and break no rule of the chain.
-const (
-	ruleNoStatus = "no status" // the sender has not sent its status yet
-	ruleRate     = "rate"      // the sender exceeds its limit
-	ruleInternal = "internal error"
-)
-
-var (
-	// errNonceGap is why a transaction that is in the pool is not relayed yet.
-	errNonceGap = errors.New("an earlier transaction of the sender is missing")
-	// errNotRebuilt is why a block is not relayed whose transactions no peer sends.
-	errNotRebuilt = errors.New("transactions of the block are missing")
-)
-
-// ruleOf returns the label of counters for why a message is not relayed: the rule that it
-// breaks, or one of a few other names. It is ruleInternal if the fault is this node's.
-func ruleOf(err error) string {
-	if err == nil {
-		return ""
-	}
-	if broken, ok := errors.AsType[*chain.RuleError](err); ok {
-		return string(broken.Rule)
-	}
-	for _, row := range []struct {
-		err  error
-		name string
-	}{
-		{chain.ErrUnknownParent, "unknown parent"},
-		{chain.ErrFuture, "future"},
-		{errNonceGap, "nonce gap"},
-		{errNotRebuilt, "missing transactions"},
-		{chain.ErrKnown, "known"},
-		{chain.ErrPolicy, "policy"},
-		{chain.ErrWritesPaused, "writes paused"},
-		{chain.ErrInvalidState, "invalid state"},
-		{chain.ErrInvalid, string(chain.RuleForm)},
-	} {
-		if errors.Is(err, row.err) {
-			return row.name
-		}
-	}
-	return ruleInternal
 }
 
 // gossipSource is the source of a message from a peer.

@@ -47,3 +47,15 @@ func (g *gossip) freePlaces(t *topic, from peer.ID) int {
 	}
 	return free
 }
+
+// occupyPlace charges a message to its sender's rate and places, until release is called. The topic's own count has
+// included the message since tracer.ValidateMessage, so that inspect also sees those whose validator has not started yet.
+func (g *gossip) occupyPlace(name string, from peer.ID) (release func()) {
+	t := g.topics[name]
+	t.byPeer.add(from, 1)
+	t.limit(g.n.reputation.Limits(from)).Reserve() // This may exceed the limit, and inspect then removes what follows.
+	return func() {
+		t.byPeer.add(from, -1)
+		t.validating.Add(-1)
+	}
+}

@@ -392,7 +392,7 @@ func (o oneByOne) AddEach(src chain.Source, txs []*chain.Transaction) (ready []b
 // recordResult counts a transaction whose check has returned err. It returns err if the peer is to
 // blame for it.
 func (t *txRelay) recordResult(from peer.ID, err error) error {
-	if t.n.gossip.recordResult(topicTransactions, from, reputation.ReasonBadTransaction, err) == pubsub.ValidationReject {
+	if t.n.gossip.recordResult(topicTransactions, from, err) == pubsub.ValidationReject {
 		return err
 	}
 	if err != nil && !errors.Is(err, errNonceGap) { // which the pool has accepted

@@ -51,7 +51,7 @@ func (g *gossip) inTxMesh(id peer.ID) bool {
 }
 
 // addTransaction adds a transaction of the topic to the pool, and sends it over the streams.
-func (g *gossip) addTransaction(_ context.Context, from peer.ID, m *pubsub.Message) error {
+func (g *gossip) addTransaction(from peer.ID, m *pubsub.Message) error {
 	n := g.n
 	if n.reputation.Limits(from).Ignored.Tokens() < 1 {
 		return chain.ErrPolicy
