@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 )
 
@@ -29,7 +29,7 @@ func newVoteFilter(n *Network) *votefilter.Filter {
 	if n.cfg.Finality == nil || n.rules.Params.Consensus == "stake" {
 		return nil
 	}
-	missed, _ := n.cfg.Finality.(wiring.MissedVotes)
+	missed, _ := n.cfg.Finality.(peerwiring.MissedVotes)
 	return votefilter.New(votefilter.Config{
 		Network: filterNetwork{n}, Self: n.host.ID(), Topic: topicFinality, MessageID: messageID,
 		AddVote: n.cfg.Finality.AddVote, Missed: missed,

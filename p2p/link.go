@@ -12,14 +12,14 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/peerlink"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 )
 
-var _ wiring.MeasuringNetwork = client{}
+var _ peerwiring.MeasuringNetwork = client{}
 
-// BusyLink implements wiring.MeasuringNetwork.
-func (c client) BusyLink() *wiring.BusyLink {
+// BusyLink implements peerwiring.MeasuringNetwork.
+func (c client) BusyLink() *peerwiring.BusyLink {
 	link := c.n.downloads.BusyLink()
 	if link == nil {
 		return nil
@@ -44,7 +44,7 @@ func (c client) slowMajority() []peer.ID {
 	return slow
 }
 
-// IsSlow implements wiring.MeasuringNetwork.
+// IsSlow implements peerwiring.MeasuringNetwork.
 func (c client) IsSlow(id peer.ID) bool {
 	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsSlow() })
 }

@@ -5,14 +5,10 @@
 // fails turns a feature off without a word. Each implementation is therefore checked by the compiler, with a
 // declaration such as
 //
-//	var _ wiring.MissedVotes = (*Finalizer)(nil)
+//	var _ wiring.TrustAwaiter = (*Finalizer)(nil)
 package wiring
 
-import (
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-)
+import "github.com/lp2pnode/lp2pnode/chain"
 
 // BlockDecoder is a p2p.Pool that decodes blocks, so that the signatures of its transactions need no
 // second check.
@@ -46,33 +42,8 @@ type TrustAwaiter interface {
 	AwaitsTrusted() string
 }
 
-// MissedVotes is a p2p.Finality that compares late votes with those that it has counted. Without that, a validator
-// needs every vote in time, and asks its peers to withhold none.
-type MissedVotes interface {
-	// AddMissedVote is AddVote, but also returns nil for a new and valid vote of a recent decision.
-	AddMissedVote(from peer.ID, raw []byte) error
-}
-
 // ExternalKey is a host's key in a signer that can fail. libp2p buries such a failure in pages of its internals, or
 // only logs it. So between Starting and its result's call, the key keeps the failure to itself.
 type ExternalKey interface {
 	Starting() (failure func() error)
 }
-
-// MeasuringNetwork is a sync.Network that knows when the node waits for its link.
-type MeasuringNetwork interface {
-	// BusyLink returns nil unless the node has spent most of the last seconds receiving blocks or headers.
-	BusyLink() *BusyLink
-	// IsSlow reports whether round trips to a peer wait in the queue of a slow link.
-	IsSlow(id peer.ID) bool
-}
-
-// BusyLink describes a link over which blocks or headers keep arriving, but more slowly than the node could take them.
-type BusyLink struct {
-	BytesPerSecond float64
-	Senders        []peer.ID // the peers that have sent some of them, or were found to be no faster
-}
-
-// IsOwnLimit reports whether several peers together are no faster, which shows that the node's own link is the limit.
-// The link may be nil.
-func (l *BusyLink) IsOwnLimit() bool { return l != nil && len(l.Senders) > 1 }

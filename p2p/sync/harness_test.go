@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -234,8 +234,8 @@ type testNetwork struct {
 	isSlow  atomic.Bool // the node's link is full, so that a late answer is no error
 }
 
-func (net *testNetwork) IsSlow(peer.ID) bool    { return net.isSlow.Load() }
-func (*testNetwork) BusyLink() *wiring.BusyLink { return nil }
+func (net *testNetwork) IsSlow(peer.ID) bool        { return net.isSlow.Load() }
+func (*testNetwork) BusyLink() *peerwiring.BusyLink { return nil }
 
 // testNode is a Syncer with its ledger and peers.
 type testNode struct {

@@ -25,7 +25,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -272,8 +272,8 @@ func (s *Syncer) report(ctx context.Context, id peer.ID, err error) error {
 }
 
 // busyLink returns nil unless the node waits for its link, over which blocks or headers keep arriving.
-func (s *Syncer) busyLink() *wiring.BusyLink {
-	if net, ok := s.net.(wiring.MeasuringNetwork); ok {
+func (s *Syncer) busyLink() *peerwiring.BusyLink {
+	if net, ok := s.net.(peerwiring.MeasuringNetwork); ok {
 		return net.BusyLink()
 	}
 	return nil

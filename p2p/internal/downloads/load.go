@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 const (
@@ -89,7 +89,7 @@ func (l *load) addSender(id peer.ID) {
 
 // BusyLink returns how blocks and headers arrive, if the node has spent most of the last seconds waiting for their
 // bytes, and these keep coming. Otherwise it returns nil.
-func (t *Table) BusyLink() *wiring.BusyLink {
+func (t *Table) BusyLink() *peerwiring.BusyLink {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l, now := &t.load, time.Now()
@@ -101,5 +101,5 @@ func (t *Table) BusyLink() *wiring.BusyLink {
 	if rate < minBusyRate {
 		return nil
 	}
-	return &wiring.BusyLink{BytesPerSecond: rate, Senders: slices.Clone(l.senders)}
+	return &peerwiring.BusyLink{BytesPerSecond: rate, Senders: slices.Clone(l.senders)}
 }

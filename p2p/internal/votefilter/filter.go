@@ -21,7 +21,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 )
@@ -56,7 +56,7 @@ type Config struct {
 	Topic     string // of the votes
 	MessageID func(*pb.Message) string
 	AddVote   func(from peer.ID, raw []byte) error // returns why a vote is not relayed
-	Missed    wiring.MissedVotes                   // or nil
+	Missed    peerwiring.MissedVotes               // or nil
 }
 
 // Filter decides which votes a peer does not need. It is safe for concurrent use.
