@@ -85,9 +85,23 @@ func (ProofOfWork) VerifyHeader(s *State, h *Header) error {
 // Work returns the expected number of hashes to find h: its difficulty.
 func (ProofOfWork) Work(h *Header) uint64 { return h.Difficulty }
 
+// The limits of the difficulty adjustment (protocol §6).
+const (
+	// maxSolveIntervals caps the time of one block, so that a night without miners does not ruin the average.
+	maxSolveIntervals = 12
+	// maxRise is roughly the largest factor by which the difficulty can exceed the average of its window.
+	maxRise = 10
+	// driftsPerHalving says after how long without a block the difficulty halves, in multiples of the time by which a
+	// block may be ahead of the clock. A false timestamp therefore skips only a quarter of that wait.
+	driftsPerHalving = 4
+)
+
 // Difficulty returns what protocol §6 prescribes for a block with timestamp t
 // (Unix ms) on the block of height parent. recent are the last
 // min(retarget_window, parent) + 1 headers or more, the parent's last.
+//
+// The algorithm is a linearly weighted moving average (LWMA) of the solve times, in which recent blocks count most.
+// While no block is found, the result keeps halving, so that a network survives the loss of its strongest miner.
 func Difficulty(p Params, parent uint64, recent []HeaderInfo, t uint64) uint64 {
 	if p.RetargetWindow == 0 || parent == 0 {
 		return p.InitialDifficulty
@@ -98,14 +112,14 @@ func Difficulty(p Params, parent uint64, recent []HeaderInfo, t uint64) uint64 {
 
 	var weighted, sum uint64 // < 2^50, < 2^63
 	for i := uint64(1); i <= n; i++ {
-		solve := min(window[i].Timestamp-window[i-1].Timestamp, 12*interval)
+		solve := min(window[i].Timestamp-window[i-1].Timestamp, maxSolveIntervals*interval)
 		if i == 1 && parent == n { // height 1: genesis was not mined
 			solve = interval
 		}
 		weighted += i * solve
 		sum += window[i].Difficulty
 	}
-	l := max(weighted, n*n*interval/20)
+	l := max(weighted, n*n*interval/(2*maxRise))
 
 	base := uint64(canonical.MaxInteger)
 	if hi, lo := bits.Mul64(sum, interval*(n+1)); hi < 2*l {
@@ -113,6 +127,6 @@ func Difficulty(p Params, parent uint64, recent []HeaderInfo, t uint64) uint64 {
 		base = min(max(next, 1), canonical.MaxInteger)
 	}
 	last := window[n].Timestamp
-	halvings := min((max(t, last)-last)/(4*p.MaxAheadMS()), maxHalvings)
+	halvings := min((max(t, last)-last)/(driftsPerHalving*p.MaxAheadMS()), maxHalvings)
 	return max(base>>halvings, 1)
 }

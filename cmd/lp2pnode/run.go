@@ -20,7 +20,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
-	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -48,16 +47,7 @@ func runNode(ctx context.Context, c *cli) error {
 	}
 	log := newLogger(ctx, unescaped(c.err), o)
 	defer log.human.release()
-	for _, name := range c.settings.unknownVariables() {
-		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
-	}
-	if err := o.checkLinks(); err != nil {
-		return err
-	}
-	if err := o.checkUnlocked(); err != nil {
-		return err
-	}
-	address, err := o.openAPIAddress(ctx, log.Logger)
+	address, err := c.prepareAddress(ctx, o, log.Logger)
 	if err != nil {
 		return err
 	}
@@ -67,40 +57,29 @@ func runNode(ctx context.Context, c *cli) error {
 	if o.adoptsChain() {
 		defer o.beginAskingPeers(address)()
 	}
-	o, err = c.settleChain(ctx, o, log.Logger)
-	if ctx.Err() != nil { // as for a node that has started
-		return nil
-	}
+	o, err = c.prepareChain(ctx, o, address, log.Logger)
 	if err != nil {
-		return err
+		return unlessStopped(ctx, err)
 	}
-	if c.env.get("GOMEMLIMIT") == "" {
-		defaults.LimitHeap(o.heap, o.node.CacheSize, o.memory)
-	}
-	o.node.Logger = log.Logger
-	if err := o.setEditedGenesisAside(log.Logger); err != nil {
-		return err
-	}
-	o.warnOfNewTrial(log.Logger)
-	n, err := o.openNode(address)
+
+	opened := extendStart()
+	n, err := node.Open(o.node)
+	opened()
 	if err != nil {
 		return o.openError(err)
 	}
-	o.rememberDirectory()
-	o.warnOfOtherDirectories(n, log.Logger)
-	hasAdoptedChain := o.genesisFile == "" && !o.ephemeral && !isTrial(genesisHash(o.node.Params))
-	if hasAdoptedChain { // as at each later start, so that the banner can name the file
-		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
-	}
-	o.warnOfUnusedMiner(n, log.Logger)
-	log.human.byTurns.Store(n.Rules().Params.ByTurns())
+	s := c.newService(o, n, address, log)
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
-	c.options = o
-	err = directoryError((&service{c, n, log}).run(ctx, address))
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = nil
+	err = s.run(ctx, address)
+	return errors.Join(unlessStopped(ctx, directoryError(err)), n.Close())
+}
+
+// unlessStopped returns nil for an error that only says that ctx has ended, because that is how a user stops a node.
+func unlessStopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil
 	}
-	return errors.Join(err, n.Close())
+	return err
 }
 
 // service is a running node with its API, as a terminal or systemd sees it.

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
@@ -64,19 +66,63 @@ func (o *options) listenForProbes(ctx context.Context, log *slog.Logger) (*apiAd
 // hasChallenge reports whether a command asks the node to prove that it has the token of its data directory.
 func hasChallenge(r *http.Request) bool { return r.Header.Get(token.ChallengeHeader) != "" }
 
-// openNode opens a node whose API is at an address, which may be nil. The names of a certificate become names of the API.
-func (o *options) openNode(address *apiAddress) (*node.Node, error) {
+// prepareAddress opens the API's address, which is nil if the API is off. It checks the data directory first, so that
+// a second node is told about the directory and not about the port. It writes nothing.
+func (c *cli) prepareAddress(ctx context.Context, o *options, log *slog.Logger) (*apiAddress, error) {
+	for _, name := range c.settings.unknownVariables() {
+		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
+	}
+	if err := o.checkLinks(); err != nil {
+		return nil, err
+	}
+	if err := o.checkUnlocked(); err != nil {
+		return nil, err
+	}
+	return o.openAPIAddress(ctx, log)
+}
+
+// prepareChain decides which chain the node runs, for which a new node asks its bootstrap peers. It returns the options
+// with which to open the node, or the error of ctx.
+func (c *cli) prepareChain(ctx context.Context, o *options, address *apiAddress, log *slog.Logger) (*options, error) {
+	o, err := c.settleChain(ctx, o, log)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.env.get("GOMEMLIMIT") == "" {
+		defaults.LimitHeap(o.heap, o.node.CacheSize, o.memory)
+	}
+	o.node.Logger = log
+	if err := o.setEditedGenesisAside(log); err != nil {
+		return nil, err
+	}
+	o.warnOfNewTrial(log)
 	if address != nil {
 		o.beginInDirectory(address, openingChain)
 		o.node.APIURL = address.url
 	}
-	defer extendStart()()
-	n, err := node.Open(o.node)
-	if err == nil && address != nil && address.cert != nil {
+	return o, nil
+}
+
+// newService returns the service of a node that has just been opened. It remembers the data directory, and warns of
+// settings that the user has probably not meant. The names of a certificate become names of the API.
+func (c *cli) newService(o *options, n *node.Node, address *apiAddress, log *logger) *service {
+	if address != nil && address.cert != nil {
 		o.apiHosts = slices.Concat(o.apiHosts, address.cert.Names())
 		n.MonitorCertificate(address.cert.Chain)
 	}
-	return n, err
+	o.rememberDirectory()
+	o.warnOfOtherDirectories(n, log.Logger)
+	hasAdoptedChain := o.genesisFile == "" && !o.ephemeral && !isTrial(genesisHash(o.node.Params))
+	if hasAdoptedChain { // as at each later start, so that the banner can name the file
+		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
+	}
+	o.warnOfUnusedMiner(n, log.Logger)
+	log.human.byTurns.Store(n.Rules().Params.ByTurns())
+	c.options = o
+	return &service{c, n, log}
 }
 
 // extendStart keeps systemd from ending a long start, until stop is called.
