@@ -26,12 +26,11 @@ type restoreTarget struct {
 // openRestoreTarget makes room for a chain, or returns why the directory must not get it. Call undo after any error.
 func openRestoreTarget(lock *store.Lock, dir string, rules *chain.Rules) (*restoreTarget, error) {
 	t := &restoreTarget{fs: lock.FS(), dir: dir}
-	builtIn, _ := chain.NewRules(LANParams()) // They are valid.
-	replacement := trial.Replacement{FS: t.fs, Dir: dir, Trial: builtIn, Next: rules.Genesis().Hash}
+	replacement := trial.Replacement{FS: t.fs, Dir: dir, Next: rules.Genesis().Hash}
 	own, errGenesis := ReadGenesis(t.fs, dir) // A restore replaces a damaged file.
 	isOther := errGenesis == nil && !bytes.Equal(own.Canonical(), rules.Params.Canonical())
-	isBuiltIn := errGenesis == nil && bytes.Equal(own.Canonical(), builtIn.Params.Canonical())
-	isReplaceable := isBuiltIn && replacement.CheckLocked(lock) == nil
+	isBuiltIn := errGenesis == nil && bytes.Equal(own.Canonical(), LANParams().Canonical())
+	isReplaceable := isBuiltIn && replacement.CheckLocked() == nil
 	hasChain, err := t.hasChain()
 	switch {
 	case err != nil:

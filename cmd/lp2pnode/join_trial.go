@@ -20,8 +20,7 @@ func hasMarkedTrial(dir string) bool {
 
 // replacementOf returns the replacement of the trial in a data directory by the chain with this genesis hash.
 func replacementOf(dir string, next chain.Hash) trial.Replacement {
-	rules, _ := chain.NewRules(node.LANParams()) // they are valid
-	return trial.Replacement{FS: vfs.Default, Dir: dir, Trial: rules, Next: next}
+	return trial.Replacement{FS: vfs.Default, Dir: dir, Next: next}
 }
 
 // markTrial marks a data directory that is about to get the trial because of a time-out.
@@ -54,11 +53,8 @@ func (o *options) takeChosenChain(log *slog.Logger) error {
 	if err != nil {
 		return directoryError(err)
 	}
-	attrs := []any{"path", dir, "chain", o.node.Params.ChainID}
-	if aside != "" {
-		attrs = append(attrs, "old blocks kept in", aside)
-	}
-	log.Info("replacing the built-in chain lan, which a time-out had chosen; the keys stay", attrs...)
+	log.Info("replacing the built-in chain lan, which a time-out had chosen; the keys stay",
+		"path", dir, "chain", o.node.Params.ChainID, "old blocks kept in", aside)
 	return nil
 }
 
@@ -75,10 +71,7 @@ func (c *cli) clearMarkedTrial(dir string, next chain.Hash) (isCleared bool, err
 	if err != nil {
 		return false, directoryError(err)
 	}
-	notice := fmt.Sprintf("Replacing the built-in chain lan in %s, which a time-out had chosen. The keys stay", dir)
-	if aside != "" {
-		notice += ", and the old blocks are kept in " + aside
-	}
-	fmt.Fprintln(c.err, printable(notice+"."))
+	fmt.Fprintf(c.err, "Replacing the built-in chain lan in %s, which a time-out had chosen. The keys stay, and the old blocks are kept in %s.\n",
+		printable(dir), printable(aside))
 	return true, nil
 }

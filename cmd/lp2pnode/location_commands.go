@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
@@ -133,6 +135,9 @@ If the ledger ends later and the machine has a successor, commands ask you to ch
 		}
 		if err := c.env.choose(one); err != nil {
 			return err
+		}
+		if err := trial.Unmark(vfs.Default, one.Dir); err != nil {
+			fmt.Fprintf(c.err, "warning: a start that leads to another chain may still replace this one: %s\n", printable(err.Error()))
 		}
 		c.env.remember(one.Dir) // so that it is still listed after the next choice
 		c.warnOfNamedDirectory()

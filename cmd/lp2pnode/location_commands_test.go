@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -234,4 +235,19 @@ func TestStartWarnsOfANewerCopyOfItsNode(t *testing.T) {
 	nodetest.Start(t, cfg).Stop()
 	d.want("doctor --data-dir @small --listen /ip4/127.0.0.1/tcp/0 --mdns=false", exitSuccess,
 		"directory +note +the start will warn: this machine has a newer copy of this node in .*large")
+}
+
+func TestChoosingTheTrialEndsItsMark(t *testing.T) {
+	d, usual, _ := newHomeWithAStoppedLedger(t)
+	if err := trial.Mark(vfs.Default, usual); err != nil {
+		t.Fatal(err)
+	}
+	d.want("chain use union", exitSuccess, "chain union")
+	if !hasMarkedTrial(usual) {
+		t.Fatal("the choice of another chain has ended the mark")
+	}
+	d.want("chain use lan", exitSuccess, "chain lan")
+	if hasMarkedTrial(usual) {
+		t.Error("the chosen trial can still be replaced")
+	}
 }

@@ -2,9 +2,9 @@
 // no chain starts on the built-in trial chain, and its data directory gets a mark. A marked trial only stands in
 // for the chain that the user has asked for, so a later start may set it aside.
 //
-// The running node removes the mark once the trial is wanted, that is, when a bootstrap peer is on the trial too,
-// or when it has a transaction or a member list. Released programs and offline commands do not know the mark, so
-// Check and SetAside look for transactions and member lists again.
+// Only this machine's user ends the mark: by submitting a transaction to this node, by choosing the chain, or by a
+// start whose genesis file or bootstrap peer leads to the trial. Nothing that the running node receives from its
+// peers ends it, because anybody on the LAN can write to the trial.
 package trial
 
 import (

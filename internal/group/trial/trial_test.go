@@ -46,7 +46,7 @@ func rulesOf(t *testing.T, chainID string) *chain.Rules {
 }
 
 func replacement(t *testing.T, disk vfs.FS) trial.Replacement {
-	return trial.Replacement{FS: disk, Dir: dir, Trial: rulesOf(t, "trial"), Next: rulesOf(t, "next").Genesis().Hash}
+	return trial.Replacement{FS: disk, Dir: dir, Next: rulesOf(t, "next").Genesis().Hash}
 }
 
 // prepare writes a marked trial, on whose node it calls the steps. It returns the node's ID.
@@ -68,10 +68,18 @@ func mine(t *testing.T, n *node.Node) {
 	must(t, err)
 }
 
-func record(t *testing.T, n *node.Node) {
+func newRecord(n *node.Node) *chain.Transaction {
 	key := keys.Generate()
-	tx := n.Rules().Sign(chain.Transaction{From: key.Address(), Data: "minutes"}, key.Private().Seed())
-	must(t, n.Ledger().Transactions().AddTransactions(chain.Source{Origin: chain.FromAPI}, tx)[0].Err)
+	return n.Rules().Sign(chain.Transaction{From: key.Address(), Data: "minutes"}, key.Private().Seed())
+}
+
+func record(t *testing.T, n *node.Node) { must(t, n.SubmitTransaction(t.Context(), newRecord(n))) }
+
+// onTrial returns the settings for the real built-in chain.
+func onTrial(disk vfs.FS) node.Config {
+	cfg := config(disk, "")
+	cfg.Params = node.LANParams()
+	return cfg
 }
 
 func heightIn(t *testing.T, disk vfs.FS, path string) uint64 {
@@ -91,8 +99,7 @@ func TestTrialThatIsWantedIsKept(t *testing.T) {
 		prepare func(*testing.T, node.Config)
 		reason  string
 	}{
-		"pending": {func(t *testing.T, cfg node.Config) { prepare(t, cfg, record) }, "a transaction"},
-		"mined":   {func(t *testing.T, cfg node.Config) { prepare(t, cfg, record, mine, mine) }, "a transaction"},
+		"own record": {func(t *testing.T, cfg node.Config) { prepare(t, onTrial(cfg.FS), record) }, "used"},
 		"members": {func(t *testing.T, cfg node.Config) {
 			cfg.MembersOnly = true
 			prepare(t, cfg)
@@ -101,7 +108,6 @@ func TestTrialThatIsWantedIsKept(t *testing.T) {
 			prepare(t, cfg)
 			must(t, trial.Unmark(cfg.FS, dir))
 		}, "was chosen"},
-		"other database": {func(t *testing.T, cfg node.Config) { prepare(t, config(cfg.FS, "other")) }, "cannot be checked"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewMem()
@@ -136,8 +142,8 @@ func TestRestoredMemberListOfTheNextChainIsNoObstacle(t *testing.T) {
 	must(t, datadir.Replace(disk, dir+"/members.json", list))
 	aside, err := replacement(t, disk).SetAside()
 	must(t, err)
-	if names, _ := disk.List(dir); aside != "" || slices.Contains(names, "trial.old") || !slices.Contains(names, "members.json") {
-		t.Errorf("want the list kept and nothing left of a trial without blocks, got %q and %q", aside, names)
+	if names, _ := disk.List(dir); aside != dir+"/trial.old" || !slices.Contains(names, "members.json") {
+		t.Errorf("want the list kept and the trial set aside, got %q and %q", aside, names)
 	}
 }
 
@@ -155,8 +161,7 @@ func TestReplacementSurvivesACrashAtEachStep(t *testing.T) {
 		}
 	}
 	crash := func(op errorfs.Op) error {
-		isOfDatabase := strings.HasPrefix(op.Path, dir+"/chain/") // which is only read
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !isOfDatabase {
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 			keep(disk.CrashClone(vfs.CrashCloneCfg{}))
 			everything := vfs.NewMem()
 			_, err := vfs.Clone(disk, everything, dir, dir)
@@ -188,38 +193,43 @@ func TestReplacementSurvivesACrashAtEachStep(t *testing.T) {
 	}
 }
 
-func TestRunningNodeRemovesTheMarkOfATrialThatIsWanted(t *testing.T) {
-	onTrial := func(disk vfs.FS) node.Config {
-		cfg := config(disk, "")
-		cfg.Params = node.LANParams()
-		return cfg
+func TestNothingFromAPeerEndsTheMark(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, trial.Mark(disk, dir))
+	peer := nodetest.Start(t, onTrial(vfs.NewMem()))
+	record(t, peer.Node)
+	cfg := onTrial(disk)
+	cfg.Bootstrap = peer.Addrs()
+	n := nodetest.Start(t, cfg)
+	nodetest.Await(t, "the peer's record", func() bool { return n.Ledger().Pool().Len() == 1 })
+	n.Stop()
+	_, err := replacement(t, disk).SetAside()
+	must(t, err)
+}
+
+func TestOnlyAnAcceptedTransactionEndsTheMark(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, trial.Mark(disk, dir))
+	n := nodetest.Open(t, onTrial(disk))
+	key := keys.Generate()
+	unfunded := n.Rules().Sign(chain.Transaction{From: key.Address(), To: keys.Generate().Address(), Amount: 1}, key.Private().Seed())
+	if err := n.SubmitTransaction(t.Context(), unfunded); err == nil || !trial.IsMarked(disk, dir) {
+		t.Fatalf("want a refusal that leaves the mark, got %v", err)
 	}
-	for name, want := range map[string]func(*testing.T, node.Config){
-		"bootstrap peer": func(t *testing.T, cfg node.Config) {
-			cfg.Bootstrap = nodetest.Start(t, onTrial(vfs.NewMem())).Addrs()
-			nodetest.Start(t, cfg)
-		},
-		"transaction": func(t *testing.T, cfg node.Config) {
-			n := nodetest.Start(t, cfg)
-			stranger := onTrial(vfs.NewMem())
-			stranger.Bootstrap = n.Addrs()
-			nodetest.AwaitPeers(t, 1, n, nodetest.Start(t, stranger))
-			n.Stop()
-			if !trial.IsMarked(cfg.FS, dir) {
-				t.Fatal("a peer that the user has not named has removed the mark")
-			}
-			record(t, nodetest.Start(t, cfg).Node)
-		},
-		"member list": func(t *testing.T, cfg node.Config) {
-			cfg.MembersOnly = true
-			nodetest.Start(t, cfg)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewMem()
-			must(t, trial.Mark(disk, dir))
-			want(t, onTrial(disk))
-			nodetest.Await(t, "the removal of the mark", func() bool { return !trial.IsMarked(disk, dir) })
-		})
+	must(t, n.SubmitTransactions(t.Context(), unfunded, newRecord(n))[1])
+	if trial.IsMarked(disk, dir) {
+		t.Error("the node has answered before it removed the mark")
+	}
+}
+
+// An earlier release accepts a record without removing the mark.
+func TestRecordOnAMarkedTrialMovesAsideWithItsBlock(t *testing.T) {
+	disk := vfs.NewMem()
+	prepare(t, config(disk, "trial"), record, mine)
+	must(t, trial.Mark(disk, dir))
+	aside, err := replacement(t, disk).SetAside()
+	must(t, err)
+	if height := heightIn(t, disk, aside); height != 1 {
+		t.Errorf("want one block set aside, got %d", height)
 	}
 }
