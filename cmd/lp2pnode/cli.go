@@ -34,9 +34,9 @@ type cli struct {
 	err      io.Writer
 	env      environment
 	settings *settings
-	options  *options  // the settings of the command that runs; see withSettings
-	json     bool      // --json
-	results  io.Writer // standard output, if withResults has redirected out; see emit
+	options  *options // the settings of the command that runs; see withSettings
+	json     bool     // --json
+	results  *printer // standard output, if withResults has redirected out; see emit
 
 	hasResult bool // show has printed one
 }

@@ -208,6 +208,9 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 			return nil
 		}
 		p.options.rememberDirectory()
+		if err := p.handOverTrial(ctx); err != nil {
+			return err
+		}
 	} else if p.compared != (chain.Hash{}) {
 		if err := s.Compare(p.compared); err != nil {
 			return err

@@ -308,7 +308,7 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	warnOfSharedKeys(c.err, params)
 	warnOfUnknownReceivers(c, params)
 	if path == "" {
-		return printJSON(cmp.Or(c.results, io.Writer(c.out)), params)
+		return printJSON(cmp.Or(c.results, c.out), params)
 	}
 	if err := newfile.WriteFunc(path, 0o666, func(out io.Writer) error { return printJSON(out, params) }); err != nil {
 		return err

@@ -209,6 +209,9 @@ func (c *cli) locateDestination(ctx context.Context, to destination) error {
 	if to.refusal != nil {
 		return to.refusal
 	}
+	if c.options.location.facts.IsImplied { // In the trial's directory, this chain would displace the first one as the default.
+		return nil
+	}
 	if isCleared, err := c.clearMarkedTrial(preferred, to.genesis); !isCleared {
 		return err
 	}
@@ -231,6 +234,9 @@ func (c *cli) joinChain(ctx context.Context, to destination) error {
 	}
 	if genesis != to.genesis {
 		if params, err = to.prepare(o); err != nil {
+			return err
+		}
+		if err := c.handOverTrial(ctx); err != nil {
 			return err
 		}
 	} else if to.rejoin != nil {

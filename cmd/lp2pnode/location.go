@@ -51,6 +51,7 @@ func purposeOf(cmd *cobra.Command) locate.Purpose {
 type location struct {
 	locate.Decision
 	purpose locate.Purpose
+	target  *target // nil unless the command is found or join
 	facts   machineFacts
 
 	params    *chain.Params            // replaces the built-in chain
@@ -79,7 +80,7 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 // have the result. Only found and join have a target.
 func (c *cli) locate(ctx context.Context, p locate.Purpose, to *target) {
 	l := &c.settings.location
-	*l = location{purpose: p}
+	*l = location{purpose: p, target: to}
 	o, err := c.settings.options("data-dir", "ephemeral", "genesis")
 	if err != nil { // the command reports the error
 		return
@@ -122,6 +123,9 @@ func (c *cli) locateChain(ctx context.Context, suffix string, isTarget func(dir 
 func (l *location) dirSetting() (_ value, replaces bool) {
 	switch l.Origin {
 	case locate.FromChoice:
+		if l.facts.IsImplied {
+			return value{l.Dir, fromDefault, "lp2pnode found or join"}, true
+		}
 		return value{l.Dir, fromDefault, "lp2pnode chain use"}, l.Dir != ""
 	case locate.FromNode:
 		return value{l.Dir, fromDefault, "the running node"}, true

@@ -128,8 +128,18 @@ func indexOfDir(chains []localChain, dir string) int {
 	return slices.IndexFunc(chains, func(one localChain) bool { return userdir.Same(one.Dir, dir) })
 }
 
+// choice returns what the user has chosen, or else the chain to which the trial has handed over.
 func (e environment) choice() (userdir.Choice, error) {
-	return userdir.ReadChoice(userdir.ChoiceFile(e.get))
+	choice, err := userdir.ReadChoice(userdir.ChoiceFile(e.get))
+	if err != nil || choice.Dir != "" {
+		return choice, err
+	}
+	dir := userdir.HandedOverTo(e.dataDir())
+	if dir != "" && hasChain(dir) && describeChain(e.dataDir()).IsTrial {
+		choice.Dir = dir
+		choice.IsImplied = true
+	}
+	return choice, nil
 }
 
 // plainDir returns the data directory that lp2pnode runs without any setting.

@@ -149,10 +149,14 @@ If the ledger ends later and the machine has a successor, commands ask you to ch
 
 // choose replaces the chosen directory. The zero value undoes the choice.
 func (e environment) choose(one localChain) error {
-	return userdir.ChangeChoice(userdir.ChoiceFile(e.get), func(choice *userdir.Choice) {
+	err := userdir.ChangeChoice(userdir.ChoiceFile(e.get), func(choice *userdir.Choice) {
 		choice.Dir = one.Dir
 		choice.HadEnded = one.HasEnded
 	})
+	if err != nil {
+		return err
+	}
+	return userdir.EndHandover(e.dataDir())
 }
 
 func newChainForget(c *cli) *cobra.Command {
@@ -196,7 +200,7 @@ func (e environment) forget(one localChain, arg string) (wasChosen bool, _ error
 		return false, usagef("%s is the default data directory, which cannot be forgotten: to keep commands from using it, "+
 			"make another chain the default with %s", one.Dir, useCommand)
 	}
-	// A crash between the two writes leaves the directory listed, so the command can be repeated.
+	// A crash between the writes leaves the directory listed, so the command can be repeated.
 	countsUnlisted := containsDir(slices.Concat(dirsBeside(usual), serviceDirs()), one.Dir)
 	err = userdir.ChangeChoice(userdir.ChoiceFile(e.get), func(choice *userdir.Choice) {
 		if userdir.Same(choice.Dir, one.Dir) {
@@ -207,6 +211,9 @@ func (e environment) forget(one localChain, arg string) (wasChosen bool, _ error
 		}
 	})
 	if err != nil {
+		return false, err
+	}
+	if err := e.endHandoverTo(one.Dir); err != nil {
 		return false, err
 	}
 	return isChosen, userdir.Forget(list, one.Dir)

@@ -157,7 +157,7 @@ func (l *location) sayChain() {
 func (l *location) printOtherChains(out *printer) {
 	switch {
 	case l.Origin == locate.FromCommand && l.facts.Chosen != nil:
-		out.printf("\nYou have made another chain the default. To make commands use this one, type:\n\n"+
+		out.printf("\nAnother chain is your default. To make commands use this one, type:\n\n"+
 			"    lp2pnode chain use %s\n", shellQuote(l.Dir))
 	case len(l.Others) > 0:
 		var names []string

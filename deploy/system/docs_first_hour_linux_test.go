@@ -45,6 +45,7 @@ func TestFirstHourInOneHome(t *testing.T) {
 	u.found()
 	ledger := u.useLedger()
 	u.admitClerk("localhost", "DNS", newParty(t, "administrator", t.TempDir()), newParty(t, "Anna", t.TempDir()))
+	u.requireLedgerAsDefault()
 	u.requireClearChoices(ledger)
 	u.restoreNorth(ledger)
 	u.syncEastFromItsKey()
@@ -64,9 +65,16 @@ func TestFirstHourInOneHome(t *testing.T) {
 	r.stop()
 }
 
+// usingNotice matches the line with which a command says which of several chains or keys it has taken.
+var usingNotice = regexp.MustCompile(`(?m)^Using `)
+
 func (u *tutorial) types(p *party, command, want string) {
 	u.t.Helper()
-	p.says(u.line("consortium", command), 0, want)
+	line := u.line("consortium", command)
+	out := p.output(p.prefix + line + " 2>&1")
+	if !regexp.MustCompile(want).MatchString(out) || usingNotice.MatchString(out) {
+		u.t.Fatalf("%s: want %q and no notice of a chain or a key, got:\n%s", line, want, out)
+	}
 }
 
 // findDirectory reads the placeholder DIR from the output of status, as the tutorial says.
@@ -87,8 +95,10 @@ func (u *tutorial) useLedger() string {
 	for _, p := range u.all {
 		p.sees(writerOnScreen)
 	}
-	u.types(north, "validator list", `(?s)Using chain union in .*west`)
-	u.types(north, "record report.pdf", `(?s)Using key default from the directory of the running node.*from +north`)
+	north.sees(`(?s)Your default is now chain union .*lp2pnode --data-dir \S+-union.*--receipt FILE.json\r?\n`)
+	u.types(north, "validator list", "west")
+	u.types(north, "^lp2pnode status$", "chain +union")
+	u.types(north, "record report.pdf", "from +north")
 	ledger := u.findDirectory(north)
 	u.types(north, "genesis.json union.json", "")
 	u.types(newParty(u.t, "outsider", north.dir, "LP2P_API=off"), "verify ", "^VALID: report.pdf .*, from north\n")
@@ -101,9 +111,19 @@ func (u *tutorial) useLedger() string {
 	return ledger
 }
 
-// requireClearChoices stops north's validator, and tries commands that could mean either chain.
+// requireLedgerAsDefault restarts north's machine with the README's plain command.
+func (u *tutorial) requireLedgerAsDefault() {
+	north := u.all[0]
+	north.killCommand()
+	north.begin("lp2pnode", false)
+	north.sees("To see the chain")
+	u.types(north, "^lp2pnode status$", "chain +union")
+}
+
+// requireClearChoices undoes the handover, stops north's validator, and tries commands that could mean either chain.
 func (u *tutorial) requireClearChoices(ledger string) {
 	north, flag := u.all[0], "--data-dir "+regexp.QuoteMeta(ledger)
+	north.output("lp2pnode chain use --none")
 	north.says("lp2pnode doctor || true", 0, "^Using chain union in ") // it may report a problem of this machine
 	north.killCommand()                                                // which leaves node.json behind
 	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")

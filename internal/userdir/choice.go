@@ -23,6 +23,9 @@ type Choice struct {
 	Dir      string // the directory that replaces the default one, or ""
 	HadEnded bool   // its ledger had ended when the user chose it
 
+	// IsImplied says that Dir comes from HandedOverTo. A ChoiceFile never has such a choice.
+	IsImplied bool
+
 	// Forgotten are directories that would count without being remembered, because of where they lie.
 	Forgotten []string
 }
@@ -113,7 +116,7 @@ func ChangeChoice(file string, change func(*Choice)) error {
 	change(&c)
 	for _, dir := range append([]string{c.Dir}, c.Forgotten...) {
 		if dir != "" && !fitsList(dir) {
-			return fmt.Errorf("the path %q has a control character, invalid UTF-8 or a space at its end: rename the directory", dir)
+			return errUnfitPath(dir)
 		}
 	}
 	c.Forgotten = slices.Compact(slices.Sorted(slices.Values(c.Forgotten)))

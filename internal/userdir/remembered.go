@@ -79,6 +79,10 @@ func fitsList(dir string) bool {
 	return filepath.IsAbs(dir) && utf8.ValidString(dir) && isOneLine
 }
 
+func errUnfitPath(dir string) error {
+	return fmt.Errorf("the path %q has a control character, invalid UTF-8 or a space at its end: rename the directory", dir)
+}
+
 // Remember adds directories to a ListFile, and drops those for which hasChain is false. It writes only if
 // that changes the list.
 func Remember(file string, hasChain func(dir string) bool, dirs ...string) error {

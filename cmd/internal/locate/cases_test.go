@@ -63,6 +63,7 @@ func (c *testCase) apply(line string) error {
 	case "chosen":
 		f.Chosen = new(c.find(words[1]))
 		f.ChoseEnded = slices.Contains(words, "after-end")
+		f.IsImplied = slices.Contains(words, "implied")
 	case "node":
 		n := Node{Chain: c.find(words[1]), IsOwn: isOwn, API: "api", IsAtAddress: !slices.Contains(words, "elsewhere")}
 		f.Running = append(f.Running, n)
@@ -158,6 +159,9 @@ func describe(f Facts, p Purpose) string {
 	if p == Start || p == Join {
 		add("from the", string(d.Origin))
 		add("offers", dirsOf(d.Others))
+	}
+	if d.MayHandOver {
+		add("the trial", "may hand over")
 	}
 	return strings.Join(parts, "; ")
 }

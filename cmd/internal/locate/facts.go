@@ -36,7 +36,7 @@ type Chain struct {
 
 	// Only Join needs these two.
 	IsTarget bool // an earlier run of the command has prepared the directory
-	IsInUse  bool // it is a target, and a node uses it
+	IsInUse  bool // it is a target or the trial in the default directory, and a node uses it
 }
 
 // Node is a node of this machine that has answered. Its Dir is "" if it reports none.
@@ -70,6 +70,7 @@ type Facts struct {
 
 	Chosen     *Chain // the directory that the user has chosen, which may have vanished, or nil
 	ChoseEnded bool   // its ledger had ended when the user chose it
+	IsImplied  bool   // the trial has handed over to it, so the choice gives way to any other node
 
 	Answer    Answer
 	AtAddress *Node  // the node that has described itself at the API address, or nil
@@ -104,7 +105,7 @@ func (f Facts) NeedsNode(p Purpose) bool {
 }
 
 // NeedsOnlyChosenNode reports whether the node of the chosen directory is the only one that counts.
-func (f Facts) NeedsOnlyChosenNode() bool { return f.isSettled() && !f.NamesAPI }
+func (f Facts) NeedsOnlyChosenNode() bool { return f.isSettled() && !f.NamesAPI && !f.IsImplied }
 
 // NeedsOtherNodes reports whether Running counts, after the API address has been asked.
 func (f Facts) NeedsOtherNodes() bool {
@@ -133,6 +134,23 @@ func (f Facts) hasChoice() bool { return f.Chosen != nil && (!f.Chosen.Exists ||
 
 // isSettled reports whether the choice holds. It lapses when its ledger ends and has a successor.
 func (f Facts) isSettled() bool { return f.hasChoice() && (f.ChoseEnded || !f.hasSuccessor(*f.Chosen)) }
+
+// meansOtherNode reports whether a command may be about another node than that of the chosen directory.
+func (f Facts) meansOtherNode() bool {
+	isOther := func(n Node) bool { return n.Dir != f.Chosen.Dir }
+	if f.AtAddress != nil {
+		return isOther(*f.AtAddress)
+	}
+	return f.NamesAPI || f.Answer == Silence || slices.ContainsFunc(f.Running, isOther)
+}
+
+// hasOnlyStoppedTrial reports whether a plain start runs a stopped trial that the user has not chosen, and the
+// machine has no other chain.
+func (f Facts) hasOnlyStoppedTrial() bool {
+	isStoppedTrial := f.Default.IsTrial && !f.Default.IsInUse
+	hasOtherChain := slices.ContainsFunc(f.Others, func(c Chain) bool { return !c.IsTrial })
+	return isStoppedTrial && f.Chosen == nil && !hasOtherChain
+}
 
 // usual returns the directory that a plain start runs.
 func (f Facts) usual() Chain {

@@ -13,7 +13,7 @@ var allPurposes = []Purpose{Start, Ask, Verify, Sign, Read, Diagnose, Change}
 func forRandomMachines(t *testing.T, check func(c testCase)) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(texts ...string) string { return texts[random.IntN(len(texts))] }
-	for range 3000 {
+	for range 3750 {
 		c := testCase{facts: Facts{Default: Chain{Dir: "default"}}}
 		add := func(line string) {
 			c.input += line + "\n"
@@ -36,7 +36,7 @@ func forRandomMachines(t *testing.T, check func(c testCase)) {
 			add(pick("#", "#", "somebody", "silence", "unlisted service union ended foreign", "unlisted service next foreign",
 				"unlisted north next"))
 		}
-		add(pick("#", "#", "chosen default", "chosen a"))
+		add(pick("#", "#", "chosen default", "chosen a", "chosen a implied"))
 		if check(c); t.Failed() {
 			t.Fatalf("on this machine:\n%s", c.input)
 		}
@@ -73,7 +73,8 @@ func TestEndedLedgerIsNeverTakenInPlaceOfItsSuccessor(t *testing.T) {
 func TestChoiceOfALiveChainEndsAllQuestions(t *testing.T) {
 	forRandomMachines(t, func(c testCase) {
 		chosen := c.facts.Chosen
-		if chosen == nil || !chosen.Exists || chosen.HasEnded {
+		isExplicit := chosen != nil && !c.facts.IsImplied
+		if !isExplicit || !chosen.Exists || chosen.HasEnded {
 			return
 		}
 		for _, p := range allPurposes {
@@ -82,6 +83,24 @@ func TestChoiceOfALiveChainEndsAllQuestions(t *testing.T) {
 			asksAnother := p != Start && d.NoNode != ChosenStopped && (d.Node == nil || d.Node.Dir != chosen.Dir)
 			if !isQuiet || asksAnother || d.Dir != chosen.Dir {
 				t.Errorf("purpose %q gets %+v", p, d)
+			}
+		}
+	})
+}
+
+func TestImpliedChoiceNeverChangesWhichNodeIsAsked(t *testing.T) {
+	forRandomMachines(t, func(c testCase) {
+		if !c.facts.IsImplied || !c.facts.Chosen.Exists {
+			return
+		}
+		unchosen := c.facts
+		unchosen.Chosen = nil
+		unchosen.IsImplied = false
+		for _, p := range allPurposes {
+			got := Decide(c.facts, p)
+			want := Decide(unchosen, p)
+			if got.NoNode != want.NoNode || !reflect.DeepEqual(got.Node, want.Node) {
+				t.Errorf("purpose %q gets %+v, but without the choice %+v", p, got, want)
 			}
 		}
 	})
