@@ -62,6 +62,8 @@ type Policy interface {
 
 // Config configures a Miner.
 type Config struct {
+	wired
+
 	Address chain.Address // gets reward and fees
 	Note    string        // the block's data, at most chain.MaxNoteBytes of UTF-8
 	Sealer  Sealer        // required; NewCPU makes one
@@ -221,7 +223,7 @@ func (m *Miner) Run(ctx context.Context) error {
 			sleep(ctx, renewAfter)
 		default:
 			m.setState(err.Error())
-			m.cfg.Logger.Error("mining failed", "error", err, "retry_in", retry)
+			m.cfg.Logger.Error(m.messages().failed, "error", err, "retry_in", retry)
 			sleep(ctx, retry)
 			retry = min(2*retry, lastRetry)
 		}
@@ -231,7 +233,7 @@ func (m *Miner) Run(ctx context.Context) error {
 
 func (m *Miner) pause(reason string) {
 	if m.setState(reason) {
-		m.cfg.Logger.Info("mining paused", "reason", reason)
+		m.cfg.Logger.Info(m.messages().paused, "reason", reason)
 	}
 }
 
@@ -246,7 +248,7 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	}
 	if m.paused { // not earlier, because a node that is no validator gets no template
 		m.paused = false
-		m.cfg.Logger.Info("mining resumed")
+		m.cfg.Logger.Info(m.messages().resumed)
 	}
 	if !m.cfg.Empty && len(block.Transactions) == 0 && !m.isNeeded(stale) {
 		m.rest(ctx, stale, policyChanged)
@@ -313,25 +315,13 @@ func (m *Miner) submitBlock(ctx context.Context, b *chain.Block) error {
 		m.mu.Lock()
 		m.state.Blocks++
 		m.mu.Unlock()
-		m.cfg.Logger.Log(ctx, m.levelFor(b), "mined", "height", b.Height, "hash", b.Hash, "nonce", b.Nonce,
-			"difficulty", b.Difficulty, "transactions", len(b.Transactions), "took", took)
+		m.logBlock(ctx, b, took)
 	case isStale(err):
-		m.cfg.Logger.Debug("mined too late", "height", b.Height, "hash", b.Hash, "took", took, "error", err)
+		m.cfg.Logger.Debug(m.messages().late, "height", b.Height, "hash", b.Hash, "took", took, "error", err)
 	default:
-		return fmt.Errorf("submit mined block %d, %s: %w", b.Height, b.Hash, err)
+		return fmt.Errorf("submit block %d, %s: %w", b.Height, b.Hash, err)
 	}
 	return nil
-}
-
-// levelFor returns the level at which a new block is logged. Validators can sign hundreds of blocks a second, so only
-// one in each shortest slot gets a line in the ordinary log.
-func (m *Miner) levelFor(b *chain.Block) slog.Level {
-	const shortestSlotMS = 100
-	if b.Signature != (chain.Signature{}) && b.Timestamp >= m.logged && b.Timestamp < m.logged+shortestSlotMS {
-		return slog.LevelDebug
-	}
-	m.logged = b.Timestamp
-	return slog.LevelInfo
 }
 
 // isStale reports whether err means that another miner was faster.

@@ -22,7 +22,8 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 		level   = "catching up from height 9"
 	)
 	for _, row := range []struct{ name, got, want string }{
-		{"alone, at first", start{}.whyWaiting(), looking},
+		{"alone, at first", start{usesMDNS: true}.whyWaiting(), looking},
+		{"alone without mDNS, at first", start{}.whyWaiting(), "waiting a few seconds for peers to connect"},
 		{"alone, after the search", start{uptime: lanSearch}.whyWaiting(), ""},
 		{"peers configured, at first", start{hasBootstrap: true}.whyWaiting(), waiting},
 		{"peers configured, after the search", start{hasBootstrap: true, uptime: time.Hour}.whyWaiting(), waiting},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
@@ -41,7 +42,7 @@ func (n *Node) assembleMiner() (err error) {
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
 		sealer = n.cpu
 	}
-	n.miner, err = miner.New(n.producer, n.producer.Submit, miner.Config{
+	config := miner.Config{
 		Address: n.payee,
 		Note:    cfg.BlockData,
 		Sealer:  n.limitNewcomer(sealer),
@@ -50,7 +51,9 @@ func (n *Node) assembleMiner() (err error) {
 		Policy:  n.policy,
 		Logger:  n.log,
 		Now:     cfg.Now,
-	})
+	}
+	wiring.Of(&config).ByTurns = cfg.Params.ByTurns()
+	n.miner, err = miner.New(n.producer, n.producer.Submit, config)
 	return err
 }
 
@@ -114,6 +117,7 @@ func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 type start struct {
 	hasBootstrap bool // the user has configured peers
 	hasSaved     bool // the node has saved peers in an earlier run
+	usesMDNS     bool
 	uptime       time.Duration
 }
 
@@ -122,7 +126,12 @@ func (n *Node) whyStarting() string {
 	if n.cfg.MineAlone || n.hadPeer.Load() {
 		return ""
 	}
-	return start{n.connector.HasEntries(), n.connector.HasPeers(), time.Since(n.running)}.whyWaiting()
+	return start{
+		hasBootstrap: n.connector.HasEntries(),
+		hasSaved:     n.connector.HasPeers(),
+		usesMDNS:     n.cfg.MDNS && n.admission.isOpen(),
+		uptime:       time.Since(n.running),
+	}.whyWaiting()
 }
 
 func (s start) whyWaiting() string {
@@ -131,8 +140,10 @@ func (s start) whyWaiting() string {
 		return "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
 	case s.hasSaved && s.uptime < savedPeersWait:
 		return "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
-	case s.uptime < lanSearch:
+	case s.uptime < lanSearch && s.usesMDNS:
 		return "looking for peers on the LAN"
+	case s.uptime < lanSearch:
+		return "waiting a few seconds for peers to connect"
 	}
 	return ""
 }

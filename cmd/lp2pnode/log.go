@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/gologshim"
@@ -113,8 +112,7 @@ func paint(colour, text string, on bool) string {
 
 // humanLog is where humanHandler writes.
 type humanLog struct {
-	colour  bool
-	byTurns atomic.Bool // validators take turns, so nobody mines
+	colour bool
 
 	mu   sync.Mutex
 	out  io.Writer // guarded by mu
@@ -177,20 +175,8 @@ var sentences = map[string]struct{ colour, text string }{
 	"looking for peers on the LAN": {"", "looking for peers on the LAN"},
 }
 
-// messagesByTurns replace messages on a chain where nobody mines. The formats for programs keep them.
-var messagesByTurns = map[string]string{
-	"mined":          "produced block",
-	"mined too late": "produced a block too late",
-	"mining paused":  "not producing blocks",
-	"mining resumed": "producing blocks",
-	"mining failed":  "cannot produce a block",
-}
-
 // Handle implements slog.Handler.
 func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
-	if other := messagesByTurns[r.Message]; other != "" && h.log.byTurns.Load() {
-		r.Message = other
-	}
 	attrs := slices.Clone(h.attrs)
 	r.Attrs(func(a slog.Attr) bool {
 		attrs = append(attrs, a)

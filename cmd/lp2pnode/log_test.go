@@ -104,17 +104,3 @@ func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
 		t.Errorf("want only the other line at level info, got %q", got)
 	}
 }
-
-func TestTerminalLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
-	var b strings.Builder
-	human := &humanLog{out: &b}
-	human.byTurns.Store(true)
-	log := slog.New(humanHandler{log: human, level: slog.LevelDebug})
-	log.Info("mined", "height", 42, "hash", chain.Hash{1}, "nonce", 0, "difficulty", 1)
-	for _, message := range []string{"mining paused", "mining resumed", "mining failed", "mined too late"} {
-		log.Info(message)
-	}
-	if got := b.String(); !strings.Contains(got, "produced block 42") || strings.Contains(got, "min") || strings.Contains(got, "difficulty") {
-		t.Errorf("got\n%s", got)
-	}
-}

@@ -120,7 +120,6 @@ func (c *cli) newService(o *options, n *node.Node, address *apiAddress, log *log
 		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
 	}
 	o.warnOfUnusedMiner(n, log.Logger)
-	log.human.byTurns.Store(n.Rules().Params.ByTurns())
 	c.options = o
 	return &service{c, n, log}
 }
