@@ -202,9 +202,9 @@ func TestProblemsWithTheSameFixAreReportedOnceAnHour(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 59 {
-		c.report(c.entries[0], fmt.Sprint("problem ", i), "open the port", now.Add(time.Duration(i)*time.Minute))
+		c.report(c.entries[0], failure{unreached, fmt.Sprint("problem ", i), "open the port"}, now.Add(time.Duration(i)*time.Minute))
 	}
-	c.report(c.entries[0], "another peer answers", "check who runs it", now.Add(time.Hour))
+	c.report(c.entries[0], failure{unreached, "another peer answers", "check who runs it"}, now.Add(time.Hour))
 	if n := strings.Count(log.String(), "not reached"); n != 2 || !log.has("problem 0") || !log.has("another peer answers") {
 		t.Errorf("want the first problem and the one with another fix, got %s", log)
 	}

@@ -268,7 +268,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 			c.explainOthers(p, e, others)
 		}
 		if e.ID == p.ID || slices.Contains(e.peers, p.ID) && len(others) == 0 {
-			c.report(e, p.problem, cmp.Or(p.fix, unreachableFix), now)
+			c.report(e, failure{unreached, p.problem, cmp.Or(p.fix, unreachableFix)}, now)
 		}
 	}
 	isBlocked := p.wantedAs() == SourceMDNS && !p.handshaked && p.failures > manyFailures

@@ -17,13 +17,12 @@ import (
 // entryState is an entry of the user and what was found there.
 type entryState struct {
 	Entry
-	addrs      []entryAddr
-	peers      []peer.ID // those of addrs, and earlier ones that are still connected
-	self       bool      // it leads only to this node
-	problem    string    // why its name was not resolved, or ""
-	rechecked  time.Time // when all addresses were last asked who is there
-	reported   string    // the last reported fix; "" once all its peers are connected
-	reportedAt time.Time
+	addrs     []entryAddr
+	peers     []peer.ID // those of addrs, and earlier ones that are still connected
+	self      bool      // it leads only to this node
+	problem   string    // why its name was not resolved, or ""
+	rechecked time.Time // when all addresses were last asked who is there
+	outage    outage
 	attempts
 }
 
@@ -161,7 +160,7 @@ func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error
 	if err != nil && !resolved {
 		e.problem = Reason(err) // The addresses of the last lookup stay in use.
 		if e.connected.IsZero() && !e.self {
-			c.report(e, e.problem, unreachableFix, now)
+			c.report(e, failure{unreached, e.problem, unreachableFix}, now)
 		}
 		return
 	}
@@ -187,7 +186,7 @@ func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error
 		}
 	}
 	if silent := c.silentAddrs(e); len(silent) > 0 {
-		c.report(e, silent[0].problem, unreachableFix, now)
+		c.report(e, failure{unreached, silent[0].problem, unreachableFix}, now)
 	}
 }
 
@@ -207,11 +206,12 @@ func (c *Connector) setAddrs(e *entryState, addrs []entryAddr) {
 }
 
 // observeEntries notes which entries have a connection, and logs when a reported problem has ended.
-func (c *Connector) observeEntries(now time.Time) {
+func (c *Connector) observeEntries(handshaked []peer.ID, now time.Time) {
+	var reached []*entryState
 	for _, e := range c.entries {
 		wasConnected := !e.connected.IsZero()
 		e.observe(slices.ContainsFunc(e.peers, c.connected), now, shortWait)
-		if e.connected.IsZero() || e.reported == "" {
+		if e.connected.IsZero() || e.outage == (outage{}) {
 			continue
 		}
 		missing := len(c.silentAddrs(e))
@@ -220,25 +220,19 @@ func (c *Connector) observeEntries(now time.Time) {
 				missing++
 			}
 		}
-		if missing == 0 {
-			c.log.Info("bootstrap entry reached", "entry", e.Text)
-			e.reported = ""
-		} else if !wasConnected {
+		// A peer that refuses this node is connected for a moment too, so only a handshake ends the outage.
+		hasHandshake := slices.ContainsFunc(e.peers, func(id peer.ID) bool { return slices.Contains(handshaked, id) })
+		switch {
+		case missing == 0 && hasHandshake:
+			if e.outage.warned {
+				reached = append(reached, e)
+			}
+			e.outage = outage{}
+		case missing > 0 && e.outage.warned && !wasConnected:
 			c.log.Info("bootstrap entry reached in part", "entry", e.Text, "missing", missing)
 		}
 	}
-}
-
-// report logs a problem with an entry. It is silent for an hour if the user has to do the
-// same as after the last one, else for a minute.
-func (c *Connector) report(e *entryState, problem, fix string, now time.Time) {
-	silence := nextReport
-	if fix == e.reported {
-		silence = repeatReport
+	if len(reached) > 0 {
+		c.log.Info("bootstrap entry reached", c.logAttrs(reached)...)
 	}
-	if e.reported != "" && now.Sub(e.reportedAt) < silence {
-		return
-	}
-	e.reported, e.reportedAt = fix, now
-	c.log.Warn("bootstrap entry not reached, trying again", "entry", e.Text, "error", problem, "fix", fix)
 }

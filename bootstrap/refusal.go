@@ -20,7 +20,7 @@ const (
 	closesFix     = "if that repeats, read its log; if its network admits only members, ask the owner for an invitation, which lp2pnode invite prints, and pass that to lp2pnode join"
 
 	rejectsProblem = "it answers, but closes each connection before the handshake, as a member does with a node that is not on its list"
-	rejectsFix     = "if its network admits only members, " + problems.NewInvitation + "; " + problems.OlderList + "; otherwise read its log"
+	rejectsFix     = "if its network admits only members, this node may have been removed: " + problems.NewInvitation + "; " + problems.OlderList + "; otherwise read its log"
 )
 
 // rejects reports whether a peer has accepted several connections in a row, and closed each before the handshake.
@@ -43,7 +43,10 @@ func (c *Connector) skipRefused(p *knownPeer, now time.Time) {
 	if c.cfg.ExplainRefusal != nil {
 		p.problem, p.fix = c.cfg.ExplainRefusal(p.ID, c.addressOf(p))
 	}
-	c.reportRefusal(p, p.problem, p.fix, now)
+	if e := c.entryOf(p.ID); e != nil {
+		e.outage.note(failure{unusable, p.problem, p.fix}, now)
+		c.warn(e, now) // The refusal is this node's own, so waiting would not end it.
+	}
 }
 
 // wires are the callbacks that only the node sets in a Config.
@@ -52,6 +55,11 @@ type wires struct {
 	// block. It returns why the peer is refused and what the user can do, or two empty strings if another dial
 	// may succeed. It may be nil.
 	ResolveRefusal func(ctx context.Context, refused peer.AddrInfo) (problem, fix string)
+	// NameOf returns the name of a peer for the log, or "". It must not block, and may be nil.
+	NameOf func(peer.ID) string
+	// GracePeriod returns how long the attempts to reach a peer may fail before the log warns. The id is "" if it is
+	// unknown. It must not block. If it is nil, the first failure is logged.
+	GracePeriod func(peer.ID) time.Duration
 }
 
 type wired = wiring.Wires[wires]
@@ -104,32 +112,7 @@ func (c *Connector) addressOf(p *knownPeer) string {
 
 // reportClosing warns of a peer that has accepted several connections, and closed each before the handshake.
 func (c *Connector) reportClosing(p *knownPeer, now time.Time) {
-	if p.rejects() {
-		c.reportRefusal(p, rejectsProblem, rejectsFix, now)
+	if e := c.entryOf(p.ID); e != nil && p.rejects() {
+		c.report(e, failure{unusable, rejectsProblem, rejectsFix}, now)
 	}
-}
-
-// reportRefusal logs why the peer of an entry is of no use, although it answers. It repeats the same
-// advice only after an hour.
-func (c *Connector) reportRefusal(p *knownPeer, problem, fix string, now time.Time) {
-	e := c.entryOf(p.ID)
-	if e == nil {
-		return
-	}
-	last := c.refusals[e.Text]
-	silence := nextReport
-	if fix == last.fix {
-		silence = repeatReport
-	}
-	if now.Sub(last.at) < silence {
-		return
-	}
-	c.refusals[e.Text] = refusalReport{fix, now}
-	c.log.Warn("cannot use a bootstrap peer", "entry", e.Text, "error", problem, "fix", fix)
-}
-
-// refusalReport is the last warning of reportRefusal about an entry.
-type refusalReport struct {
-	fix string
-	at  time.Time
 }

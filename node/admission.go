@@ -31,6 +31,8 @@ type Admission struct {
 	departures *departures
 	founding   *founding.State // nil unless lp2pnode found or join has founded the chain here
 
+	isNewlyFounded bool // there was a founding, and no block was final when the node was opened
+
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
 	trustReached atomic.Bool // Config.Trust is final here

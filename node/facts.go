@@ -171,7 +171,7 @@ func (n *Node) finalityFacts() *health.Finality {
 		offset, connected := ahead[v.Address]
 		f.Validators = append(f.Validators, health.Validator{
 			Address: v.Address, Power: v.Power, Connected: connected, Ahead: offset, Missing: v.Missing,
-			Name: cmp.Or(names[v.Address], v.Founder), Contradicts: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
+			Name: cmp.Or(v.Founder, names[v.Address]), Contradicts: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
 		})
 	}
 	return f

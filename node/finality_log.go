@@ -1,12 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
@@ -15,6 +17,7 @@ import (
 type finalityLog struct {
 	log     *slog.Logger
 	missing map[chain.Address]bool
+	awaited int // founders at the last report
 	stopped bool
 	failing map[string]int // how many checks failed at the last report, by its message
 }
@@ -31,7 +34,7 @@ func (n *Node) watchFinality(ctx context.Context) {
 			if n.hasEnded() {
 				return
 			}
-			l.update(n.allFacts())
+			l.update(n.allFacts(), n.awaitedFounders())
 		}
 	}
 }
@@ -47,23 +50,19 @@ func (l *finalityLog) report(message string, checks ...health.Check) {
 	l.failing[message] = len(checks)
 }
 
-func (l *finalityLog) update(f *health.Facts) {
+// update logs what has changed. awaited are the founders that have yet to start their nodes.
+func (l *finalityLog) update(f *health.Facts, awaited []string) {
 	l.report("records are being left out", health.CheckInclusion(f))
 	l.report("a validator signs conflicting blocks", health.ConflictingBlocks(f)...)
 	l.report("the disk is filling up", health.Growth(f)...)
 	if f.Has(condition.NotSynced) || f.Finality.Silent != "" {
 		return // these have messages of their own
 	}
-	for _, v := range f.Finality.Validators {
-		switch missing := v.Missing != ""; {
-		case missing && !l.missing[v.Address]:
-			l.log.Warn("a validator is missing", "validator", v.Address, "reason", v.Missing, "hint", "tell its operator")
-			l.missing[v.Address] = true
-		case !missing && l.missing[v.Address]:
-			l.log.Info("a validator is back", "validator", v.Address)
-			delete(l.missing, v.Address)
-		}
+	if len(awaited) > 0 {
+		l.reportAwaited(awaited)
+		return
 	}
+	l.reportMissing(f.Finality.Validators)
 	check := health.CheckFinality(f)
 	if !check.OK && !l.stopped {
 		l.log.Warn("blocks cannot become final", "reason", check.Detail, "hint", check.Fix)
@@ -71,4 +70,35 @@ func (l *finalityLog) update(f *health.Facts) {
 		l.log.Info("blocks can become final again", "final", f.Finality.Height)
 	}
 	l.stopped = !check.OK
+}
+
+func (l *finalityLog) reportAwaited(founders []string) {
+	if len(founders) != l.awaited {
+		l.log.Info("waiting for the other founders to connect", "names", problems.Names(founders))
+	}
+	l.awaited = len(founders)
+}
+
+// reportMissing logs one line for the validators that have gone missing, and one for those that are back.
+func (l *finalityLog) reportMissing(validators []health.Validator) {
+	var gone, back []problems.Subject
+	var reason string // of the first
+	for _, v := range validators {
+		subject := problems.Subject{ID: string(v.Address), Name: v.Name}
+		switch missing := v.Missing != ""; {
+		case missing && !l.missing[v.Address]:
+			gone = append(gone, subject)
+			reason = cmp.Or(reason, v.Missing)
+			l.missing[v.Address] = true
+		case !missing && l.missing[v.Address]:
+			back = append(back, subject)
+			delete(l.missing, v.Address)
+		}
+	}
+	if len(gone) > 0 {
+		l.log.Warn("a validator is missing", append(problems.LogAttrs("validator", gone), "reason", reason, "hint", "tell its operator")...)
+	}
+	if len(back) > 0 {
+		l.log.Info("a validator is back", problems.LogAttrs("validator", back)...)
+	}
 }

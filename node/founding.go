@@ -34,6 +34,7 @@ func (a *Admission) loadFounding() error {
 		a.node.log.Warn("starting without the addresses of the founders", "path", cfg.path(founding.FileName), "fix", "the file is damaged, so remove it; if the node finds no peer, pass --bootstrap")
 	} else if s != nil && s.Confirmed && s.Rules().Genesis().Hash == cfg.rules.Genesis().Hash {
 		a.founding = s
+		a.isNewlyFounded = a.node.ledger.Final().Height == 0
 	}
 	return nil
 }

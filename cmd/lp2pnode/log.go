@@ -191,6 +191,8 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 		switch a.Key {
 		case "error", "reason", "warning", "text":
 			columns = append(columns, text)
+		case "names": // They stand for the addresses before them.
+			columns = append(columns[:1], text)
 		case "hint", "fix":
 			hints += "          " + text + "\n"
 		default:

@@ -104,3 +104,12 @@ func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
 		t.Errorf("want only the other line at level info, got %q", got)
 	}
 }
+
+func TestTerminalLogShowsNamesInPlaceOfAddresses(t *testing.T) {
+	var b strings.Builder
+	log := slog.New(humanHandler{log: &humanLog{out: &b}, level: slog.LevelInfo})
+	log.Warn("a validator is missing", "validator", "A", "also", "B", "names", "east and west", "reason", "it disconnected")
+	if got := b.String(); !strings.HasSuffix(got, "warning: a validator is missing  east and west  it disconnected\n") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -3,8 +3,8 @@ package sim
 import (
 	"bytes"
 	"log/slog"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,8 +89,8 @@ func TestDeadValidatorIsNoticedOnAnIdleChain(t *testing.T) {
 		s.await("an alarm without a quorum", 2*time.Minute, each(others[:2], func(n *Node) bool { return !n.checkNamed("finality").OK }))
 		time.Sleep(20 * time.Second)
 		s.Leave(others[0])
-		for _, line := range []string{`WARN msg="a validator is missing" validator=` + string(others[2].address()), `WARN msg="blocks cannot become final"`} {
-			if got := strings.Count(log.String(), line); got != 1 {
+		for _, line := range []string{`WARN msg="a validator is missing" validator=(\w+ also=)?` + string(others[2].address()), `WARN msg="blocks cannot become final"`} {
+			if got := len(regexp.MustCompile(line).FindAllString(log.String(), -1)); got != 1 {
 				t.Errorf("want one line with %s, got %d", line, got)
 			}
 		}

@@ -152,7 +152,7 @@ type Validator struct {
 	Connected         bool          // it is a peer of this node
 	Ahead             time.Duration // of its clock, if it is a peer
 	Missing           string        // why it seems not to work, or ""
-	Name              string        // as it calls itself, or its organisation, or ""
+	Name              string        // its organisation, or as it calls itself, or ""
 	Contradicts       bool          // it has signed votes that contradict each other
 	ConflictingBlocks string        // as DescribeConflict returns it, or ""
 }

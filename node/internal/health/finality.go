@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,7 +91,7 @@ func withClocks(f *Facts, check Check) Check {
 	isWrong := func(v Validator) bool { return v.Ahead.Abs() > tolerance }
 	var causes []string
 	for _, v := range f.Finality.those(isWrong) {
-		causes = append(causes, fmt.Sprintf("the clock of validator %s differs from this one by %s", v.Address, v.Ahead.Abs().Round(time.Second)))
+		causes = append(causes, fmt.Sprintf("the clock of validator %s differs from this one by %s", v.label(), v.Ahead.Abs().Round(time.Second)))
 	}
 	if causes == nil {
 		return check
@@ -105,6 +106,9 @@ func withClocks(f *Facts, check Check) Check {
 	}
 	return check
 }
+
+// label returns the name of a validator, or its address if it has none.
+func (v Validator) label() string { return cmp.Or(v.Name, string(v.Address)) }
 
 func isPresent(v Validator) bool { return v.Missing == "" }
 
@@ -139,14 +143,14 @@ func (s *Finality) hasQuorum(match func(Validator) bool) bool {
 
 // describeMissing names the missing validators.
 func (s *Finality) describeMissing() string {
-	var missing []chain.Address
+	var missing []string
 	for _, v := range s.those(func(v Validator) bool { return !isPresent(v) }) {
-		missing = append(missing, v.Address)
+		missing = append(missing, v.label())
 	}
 	if len(missing) == 0 {
 		return "no validator is known to be missing, but too few vote for one block"
 	}
-	return fmt.Sprintf("%d of %d validators do not vote: %s", len(missing), len(s.Validators), join(missing))
+	return fmt.Sprintf("%d of %d validators do not vote: %s", len(missing), len(s.Validators), strings.Join(missing, ", "))
 }
 
 func (f *Facts) describeCutOff() string {

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
+)
+
+// These are the times for which a peer may be away before the log warns.
+const (
+	// startGrace is for a peer that is started together with this node.
+	startGrace = 5 * time.Second
+	// restartGrace is for a peer that was connected. It ends early enough for the lost connection to be logged before
+	// the missing votes that follow from it.
+	restartGrace = health.MissingAfter / 2
+	// ceremonyGrace is for the other founders, whose nodes start only when their operators have compared the hash.
+	ceremonyGrace = 15 * time.Minute
+)
+
+// gracePeriod implements the wire GracePeriod of bootstrap.Config.
+func (n *Node) gracePeriod(id peer.ID) time.Duration {
+	if n.awaitsFounder(id) {
+		return ceremonyGrace
+	}
+	if _, hasMet := n.agentOf(id); hasMet {
+		return restartGrace
+	}
+	return startGrace
+}
+
+// awaitsFounder reports whether a peer's operator may still be confirming the ledger that this node has just founded.
+func (n *Node) awaitsFounder(id peer.ID) bool {
+	isCeremony := n.admission.isNewlyFounded && n.cfg.Now().Sub(n.started) < ceremonyGrace
+	if !isCeremony || id == n.host.ID() {
+		return false
+	}
+	_, hasMet := n.agentOf(id)
+	return !hasMet && n.admission.founderOf(chain.Address(id.String())) != ""
+}
+
+// awaitedFounders returns the organisations of the validators for which awaitsFounder is true.
+func (n *Node) awaitedFounders() (names []string) {
+	for _, id := range n.validatorIDs() {
+		if n.awaitsFounder(id) {
+			names = append(names, n.nameOf(id))
+		}
+	}
+	return names
+}
+
+// nameOf returns the organisation of a peer, or else the name that the peer gives itself, or "".
+func (n *Node) nameOf(id peer.ID) string {
+	agent, _ := n.agentOf(id)
+	_, name, _ := strings.Cut(agent, " ")
+	return cmp.Or(n.admission.founderOf(chain.Address(id.String())), name)
+}
+
+// agentOf returns the agent of a peer, and reports whether the node remembers a handshake with it from this run.
+func (n *Node) agentOf(id peer.ID) (agent string, hasMet bool) {
+	for _, p := range n.net.Peers() {
+		if p.ID == id {
+			return p.Agent, p.Handshaked
+		}
+	}
+	return "", false
+}
