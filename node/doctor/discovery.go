@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -28,14 +29,16 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 		return nil
 	}
 	if c.status.CutOff != "" {
-		results = append(results, note("the node is cut off, because %s", c.status.CutOff))
+		cutOff := note("the node is cut off, because %s", c.status.CutOff)
+		cutOff.isCutOff = true
+		results = append(results, cutOff)
 	}
 	for _, m := range c.discovery.Missing {
+		missing := note("%s; %s", m, m.Fix)
 		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
-			results = append(results, problem(m.Fix, "%s", m).as(condition.PeerUnreachable))
-		} else {
-			results = append(results, note("%s; %s", m, m.Fix))
+			missing = problem(m.Fix, "%s", m).as(condition.PeerUnreachable)
 		}
+		results = append(results, missing.about(cmp.Or(m.ID, m.Entry)))
 	}
 	return results
 }

@@ -40,7 +40,7 @@ func (c *checker) checkEntries(ctx context.Context) []Result {
 	}
 	var results []Result
 	for _, entry := range entries {
-		results = append(results, c.checkEntry(ctx, entry))
+		results = append(results, c.checkEntry(ctx, entry).about(entry.Text))
 	}
 	return results
 }
@@ -172,7 +172,7 @@ func (c *checker) checkLAN(ctx context.Context) []Result {
 	}
 	var results []Result
 	for _, info := range found[:min(len(found), maxNeighbours)] {
-		results = append(results, c.checkNeighbour(ctx, info))
+		results = append(results, c.checkNeighbour(ctx, info).about(info.ID.String()))
 	}
 	return results
 }

@@ -1,0 +1,199 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+)
+
+// One absent peer fails several checks of a running node. Programs get the result of each check, while people get
+// one line for each cause.
+
+// wires are the settings that only the command makes in a Config.
+type wires struct {
+	ByCause bool // Run reports for people, as byCause describes
+}
+
+type wired = wiring.Wires[wires]
+
+// symptoms are what a node reports when it lacks its peers or too many validators.
+var symptoms = []condition.Cause{
+	condition.NoPeers, condition.RememberedUnreachable, condition.ValidatorsMissing, condition.CutOff, condition.NoQuorum,
+}
+
+// absence is a group of peers that are absent for the same cause.
+type absence struct {
+	line     Result   // states the cause
+	subjects []string // their ids and bootstrap entries
+}
+
+func (a absence) covers(r Result) bool {
+	return r.isFinding() && r.subject != "" && slices.Contains(a.subjects, r.subject)
+}
+
+func (r Result) isFinding() bool { return !r.OK || r.Note }
+
+func (r Result) isProblem() bool { return !r.OK }
+
+func (r Result) isSymptom() bool { return r.isCutOff || r.isFor(symptoms...) }
+
+func (r Result) isFor(causes ...condition.Cause) bool {
+	return r.Code != "" && isAmong(client.Check{Code: r.Code}, causes)
+}
+
+// about notes the peer that a result is about.
+func (r Result) about(subject string) Result {
+	r.subject = subject
+	return r
+}
+
+// rank returns the place of a result among the causes that can explain absent peers or votes, where an earlier one
+// explains a later one. All other results share the last place.
+func (r Result) rank() int {
+	deeper := append(condition.Causes()[:condition.NoPeers], condition.ValidatorClocks, condition.UnknownRecovery)
+	for place, cause := range deeper {
+		if r.isFor(cause) {
+			return place
+		}
+	}
+	return len(deeper)
+}
+
+// byCause replaces the results about absent peers with one for each cause, and their symptoms with one note, and puts
+// the causes first. What it returns has a problem if and only if the results have one.
+func (c *checker) byCause(results []Result) []Result {
+	others := slices.Clone(results)
+	effects := filter(results, Result.isSymptom)
+	var causes []Result
+	isExplained := false
+	for _, a := range slices.Concat(c.unreachedPeers(), c.silentValidators()) {
+		replaced := filter(results, a.covers)
+		if c.status.Peers == 0 || slices.ContainsFunc(a.subjects, c.isValidator) {
+			replaced = append(replaced, effects...)
+			isExplained = true
+		}
+		a.line.OK = !slices.ContainsFunc(replaced, Result.isProblem)
+		a.line.Note = a.line.OK
+		causes = append(causes, a.line)
+		others = slices.DeleteFunc(others, a.covers)
+	}
+	if isExplained && len(effects) > 0 {
+		causes = append(causes, c.consequence(effects))
+		others = slices.DeleteFunc(others, Result.isSymptom)
+	}
+	lines := slices.Concat(causes, others)
+	slices.SortStableFunc(lines, func(a, b Result) int { return cmp.Compare(a.rank(), b.rank()) })
+	return lines
+}
+
+// consequence sums up some symptoms. A node without peers cannot know whether the ledger has stopped.
+func (c *checker) consequence(effects []Result) Result {
+	isStalled := func(r Result) bool { return r.isFor(condition.ValidatorsMissing, condition.CutOff) }
+	line := note("as a result, this node reaches too few validators to know the last final block")
+	switch {
+	case c.status.Peers == 0:
+		line = note("as a result, this node has no peers and is cut off")
+	case slices.ContainsFunc(effects, isStalled):
+		line = note("as a result, blocks cannot become final here; lp2pnode help recovery says what to do if validators are permanently lost")
+	}
+	line.Check = "node"
+	return line
+}
+
+// unreachedPeers groups the peers that the node fails to reach.
+func (c *checker) unreachedPeers() (groups []absence) {
+	for left := slices.Clone(c.missingPeers()); len(left) > 0; {
+		first := left[0]
+		isAlike := func(m client.MissingPeer) bool { return c.haveSameCause(first, m) }
+		groups = append(groups, c.describeUnreached(filter(left, isAlike)))
+		left = slices.DeleteFunc(left, isAlike)
+	}
+	return groups
+}
+
+// haveSameCause reports whether the user has to do the same about two peers. An error names the addresses that were
+// tried, so it may differ if the peers have names that stand for those.
+func (c *checker) haveSameCause(a, b client.MissingPeer) bool {
+	haveNames := c.nameOf(a.ID) != "" && c.nameOf(b.ID) != ""
+	return a.Fix == b.Fix && (a.Error == b.Error || haveNames)
+}
+
+func (c *checker) describeUnreached(peers []client.MissingPeer) absence {
+	first := peers[0]
+	a := absence{line: Result{Check: "peers", Found: first.String(), Fix: first.Fix}}
+	var names []string
+	for _, m := range peers {
+		names = append(names, cmp.Or(c.nameOf(m.ID), m.Entry, m.Address, m.ID))
+		a.subjects = append(a.subjects, m.ID, m.Entry)
+	}
+	if len(peers) > 1 || c.nameOf(first.ID) != "" {
+		a.line.Found = describe(names, "not connected", first.Error)
+	}
+	return a
+}
+
+// silentValidators groups the missing validators that unreachedPeers does not account for.
+func (c *checker) silentValidators() []absence {
+	silent := filter(c.validators, func(v client.Validator) bool {
+		isUnreached := slices.ContainsFunc(c.missingPeers(), func(m client.MissingPeer) bool { return m.ID == string(v.Address) })
+		return v.Missing != "" && !isUnreached
+	})
+	if len(silent) == 0 {
+		return nil
+	}
+	var ids, names []string
+	for _, v := range silent {
+		id := string(v.Address)
+		ids = append(ids, id)
+		names = append(names, cmp.Or(c.nameOf(id), id))
+	}
+	line := Result{Check: "validators", Found: describe(names, "missing", silent[0].Missing), Fix: missingValidatorFix}
+	return []absence{{line: line, subjects: ids}}
+}
+
+// describe says that some peers are in a state, and gives the reason of the first.
+func describe(names []string, state, reason string) string {
+	all := problems.Names(names)
+	if all == names[0] {
+		return fmt.Sprintf("%s is %s: %s", all, state, reason)
+	}
+	return fmt.Sprintf("%s are %s (%s: %s)", all, state, names[0], reason)
+}
+
+func (c *checker) missingPeers() []client.MissingPeer {
+	if c.discovery == nil {
+		return nil
+	}
+	return c.discovery.Missing
+}
+
+func (c *checker) isValidator(id string) bool {
+	return slices.ContainsFunc(c.validators, func(v client.Validator) bool { return string(v.Address) == id })
+}
+
+// nameOf returns the organisation of a validator or a member, or else the name that it gives itself, or "".
+func (c *checker) nameOf(id string) string {
+	for _, v := range c.validators {
+		if string(v.Address) == id {
+			return cmp.Or(v.Organisation, v.Name)
+		}
+	}
+	if c.group == nil {
+		return ""
+	}
+	for _, n := range c.group.Members.Nodes {
+		if string(n.ID) == id {
+			return cmp.Or(n.Organisation, n.Name)
+		}
+	}
+	return ""
+}
+
+func filter[T any](all []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !matches(one) })
+}

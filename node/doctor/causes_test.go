@@ -1,0 +1,132 @@
+package doctor
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+var (
+	east  = chain.AddressOf(bytes.Repeat([]byte{1}, 32))
+	south = chain.AddressOf(bytes.Repeat([]byte{2}, 32))
+	west  = chain.AddressOf(bytes.Repeat([]byte{3}, 32))
+)
+
+// troubledNode is what the API of the validator north answers.
+type troubledNode struct {
+	peers     int
+	codes     []string // of its failed checks
+	silent    []chain.Address
+	unreached []client.MissingPeer
+}
+
+// findings returns the problems and notes of doctor.
+func (n troubledNode) findings(t *testing.T, byCause bool) []Result {
+	t.Helper()
+	rules, err := chain.NewRules(nodetest.Config().Params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var failed []client.Check
+	for _, code := range n.codes {
+		failed = append(failed, client.Check{Name: "check", Code: code, Detail: code})
+	}
+	validators := []client.Validator{{Address: east, Organisation: "east", Name: "pc7"}, {Address: south, Name: "south"}, {Address: west, Name: "west"}}
+	for i, v := range validators {
+		if slices.Contains(n.silent, v.Address) {
+			validators[i].Missing = "no votes"
+		}
+	}
+	answers := map[string]any{
+		"/v1/status":     map[string]any{"genesis": rules.Genesis().Hash, "peers": n.peers, "final": struct{}{}, "problems": failed},
+		"/v1/validators": client.Validators{Validators: validators},
+		"/v1/discovery":  client.Discovery{Missing: n.unreached},
+	}
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if answers[r.URL.Path] == nil {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(answers[r.URL.Path])
+	}))
+	defer api.Close()
+	return filter(examine(t, vfs.NewMem(), func(c *Config) {
+		c.API = api.Listener.Addr().String()
+		c.Node.Params = rules.Params
+		wiring.Of(c).ByCause = byCause
+	}), Result.isFinding)
+}
+
+func TestPeopleGetOneLineForEachCauseAndProgramsEveryCheck(t *testing.T) {
+	addresses := map[chain.Address]string{east: "E", west: "W"}
+	off := func(id chain.Address) client.MissingPeer {
+		return client.MissingPeer{ID: string(id), Source: "validator", Error: "no answer at " + addresses[id], Fix: "start it"}
+	}
+	rejects := func(id chain.Address) client.MissingPeer {
+		return client.MissingPeer{ID: string(id), Source: "validator", Error: "it rejects this node", Fix: "join again"}
+	}
+	const (
+		alone   = "note: as a result, this node has no peers and is cut off"
+		stalled = "note: as a result, blocks cannot become final here; lp2pnode help recovery says what to do if validators are permanently lost"
+	)
+	for name, row := range map[string]struct {
+		node troubledNode
+		want []string
+	}{
+		"two validators are off": {
+			troubledNode{1, []string{"validators_missing"}, []chain.Address{east, west}, []client.MissingPeer{off(east), off(west)}},
+			[]string{"problem: east and west are not connected (east: no answer at E)", stalled},
+		},
+		"the node was removed": {
+			troubledNode{0, []string{"no_peers", "cut_off"}, nil, []client.MissingPeer{rejects(east), rejects(south), rejects(west)}},
+			[]string{"problem: east, south and west are not connected (east: it rejects this node)", alone},
+		},
+		"each has its own cause": {
+			troubledNode{1, nil, []chain.Address{east, south}, []client.MissingPeer{off(east), rejects(west)}},
+			[]string{"problem: east is not connected: no answer at E", "note: west is not connected: it rejects this node", "problem: south is missing: no votes"},
+		},
+		"its votes come through others": {
+			troubledNode{2, nil, nil, []client.MissingPeer{off(west)}},
+			[]string{"note: west is not connected: no answer at W"},
+		},
+		"a deeper cause comes first": {
+			troubledNode{0, []string{"no_peers", "disk_low", "signer_failing"}, nil, []client.MissingPeer{off(west)}},
+			[]string{"problem: check: signer_failing", "problem: west is not connected: no answer at W", alone, "problem: check: disk_low"},
+		},
+		"strangers do not explain a lost quorum": {
+			troubledNode{3, []string{"cut_off"}, nil, []client.MissingPeer{rejects("X"), rejects("Y")}},
+			[]string{"note: X and Y are not connected (X: it rejects this node)", "problem: check: cut_off"},
+		},
+		"no cause is known": {troubledNode{0, []string{"no_peers"}, nil, nil}, []string{"problem: check: no_peers"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forPeople := row.node.findings(t, true)
+			var got []string
+			for _, r := range forPeople {
+				got = append(got, fmt.Sprintf("%s: %s", map[bool]string{true: "note", false: "problem"}[r.OK], r.Found))
+			}
+			if !slices.Equal(got, row.want) {
+				t.Errorf("want %q, got %q", row.want, got)
+			}
+			all := row.node.findings(t, false)
+			if want := len(row.node.codes) + len(row.node.silent) + len(row.node.unreached); len(all) != want {
+				t.Errorf("want %d results for programs, got %+v", want, all)
+			}
+			if slices.ContainsFunc(all, Result.isProblem) != slices.ContainsFunc(forPeople, Result.isProblem) {
+				t.Errorf("the exit status differs between %+v and %+v", all, forPeople)
+			}
+		})
+	}
+}
