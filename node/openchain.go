@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -9,10 +10,19 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
+
+// admissionWires is what Admission offers only to this module.
+type admissionWires struct {
+	SharesGenesis func() bool // reports whether the node hands out its genesis file now
+}
+
+type admissionWired = wiring.Wires[admissionWires]
 
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
+	wiring.Of(a).SharesGenesis = func() bool { return slices.Contains(h.Mux().Protocols(), openchain.Protocol) }
 	cfg := &a.node.cfg
 	if !cfg.ShareGenesis || !a.isOpen() || !openchain.IsOpen(cfg.Params) {
 		return nil

@@ -317,7 +317,7 @@ func TestLedgerWithCoinsAndWithoutOrganisationsListsItsValidators(t *testing.T) 
 	b.awaitText("#members", "90\u202f%")
 	b.awaitText("#coins", "12 coins")
 	b.awaitText("#latest", "lunch")
-	b.awaitText(".join", "run lp2pnode invite on this node’s machine.")
+	b.awaitText(".join", "lp2pnode --ephemeral --bootstrap "+n.Addrs()[0])
 	b.prefer("color-scheme", "dark")
 	for _, width := range []int64{desktopWidth, phoneWidth} {
 		b.do(chromedp.EmulateViewport(width, desktopHeight))

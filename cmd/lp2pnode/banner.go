@@ -14,15 +14,18 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// printBanner prints what runs here, how another machine joins, and last where the page is.
+// printBanner prints what runs here, how another machine joins, and last where the page is. On a terminal,
+// it leaves out the further addresses, which status has, and the general advice.
 func (o *options) printBanner(w io.Writer, n *node.Node) error {
 	out := newPrinter(w)
 	out.row("lp2pnode", version())
 	out.row("chain", n.Rules().Params.ChainID+"  genesis "+n.Rules().Genesis().Hash.String())
 	out.row("peer id", n.ID())
 	addrs := n.Addrs()
-	for i, addr := range addrs {
-		out.row([]string{"addresses", ""}[min(i, 1)], addr)
+	if out.isTerminal() && len(addrs) > 0 {
+		out.row("address", addrs[0])
+	} else {
+		printAddresses(out, addrs)
 	}
 	out.row("data", cmp.Or(o.node.DataDir, "in memory, lost when the node stops"))
 	if payee := n.MinerAddress(); payee != "" && string(payee) != n.ID() {
@@ -31,15 +34,32 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 	if group := n.Admission().Members(); group.Waiting() || group.Document() != nil {
 		out.printf("\nThis permissioned network admits only members. To let another machine join, type lp2pnode invite on the node of its owner.\n")
 	} else if len(addrs) > 0 {
-		machine := "another"
-		if isLoopback(addrs[0]) {
-			machine = "this"
-		}
-		out.printf("\nTo join from %s machine, type:\n\n    %s\n\n%s\n", machine, o.joinCommand(addrs[0]), o.advice(addrs[0]))
+		o.printHowToJoin(out, addrs[0])
 	}
 	o.location.printOtherChains(out)
 	o.printAccess(out, n)
 	return out.flush()
+}
+
+// printHowToJoin prints how to join an open network at this node's address. The web UI shows the same command.
+func (o *options) printHowToJoin(out *printer, addr string) {
+	machine := "another"
+	if isLoopback(addr) {
+		machine = "this"
+	}
+	manner := ""
+	canInvite := o.api != "" && !o.ephemeral // The command takes the API's token from the data directory.
+	if o.needsGenesisFile() && canInvite {
+		out.printf("\nTo let another machine join, type: lp2pnode invite%s\n", o.ownNodeFlag())
+		if out.isTerminal() {
+			return
+		}
+		manner = " without an invitation"
+	}
+	out.printf("\nTo join from %s machine%s, type:\n\n    %s\n", machine, manner, o.joinCommand(addr))
+	if advice := o.advice(addr, out.isTerminal()); advice != "" {
+		out.printf("\n%s\n", advice)
+	}
 }
 
 // publicAPI reports whether other machines may reach the API.
@@ -54,50 +74,69 @@ func (o *options) isJoinedByAddress() bool {
 	return o.node.ShareGenesis && openchain.IsOpen(o.node.Params) && !isTrial(genesisHash(o.node.Params))
 }
 
-// joinCommand returns the command that joins this node.
+// needsGenesisFile reports whether another node has to get the genesis file in another way than from this node's address.
+func (o *options) needsGenesisFile() bool {
+	return o.genesisFile != "" && !o.isJoinedByAddress() && !isTrial(genesisHash(o.node.Params))
+}
+
+// joinCommand returns the command that joins this node without an invitation.
 func (o *options) joinCommand(addr string) string {
 	command := "lp2pnode"
 	switch {
 	case isLoopback(addr): // the other node runs on this machine too
-		if o.genesisFile != "" && !o.isJoinedByAddress() {
+		if o.needsGenesisFile() {
 			command += " --genesis " + shellQuote(o.genesisFile)
 		}
 		command += " --ephemeral"
 	case o.isJoinedByAddress(): // join also works on a machine that has another chain
 		return command + " join " + addr
-	case o.genesisFile != "":
-		command += " --genesis " + shellQuote(filepath.Base(o.genesisFile))
-		// The default directory may hold another chain on that machine.
-		if dir, ok := strings.CutPrefix(o.node.DataDir, o.env.home()+"/"); ok && o.env.home() != "" && o.node.DataDir != o.env.dataDir() {
-			command += " --data-dir ~/" + shellQuote(dir)
-		}
+	case o.needsGenesisFile():
+		command += " --genesis " + shellQuote(filepath.Base(o.genesisFile)) + o.sameDirectoryFlag()
 	}
 	return command + " --bootstrap " + addr
 }
 
-// advice returns what to know before typing the command that joins this node.
-func (o *options) advice(addr string) string {
+// sameDirectoryFlag names this node's directory for another machine, whose default directory may hold another
+// chain. It returns "" for the default directory, and for one outside the home directory.
+func (o *options) sameDirectoryFlag() string {
+	dir, isInHome := strings.CutPrefix(o.node.DataDir, o.env.home()+"/")
+	if !isInHome || o.env.home() == "" || o.node.DataDir == o.env.dataDir() {
+		return ""
+	}
+	return " --data-dir ~/" + shellQuote(dir)
+}
+
+// advice returns what to know before typing the command that joins this node. Brief advice has only what the
+// command needs in order to work, and may be empty.
+func (o *options) advice(addr string, isBrief bool) string {
 	if isLoopback(addr) {
 		return "This node accepts connections from this machine only."
 	}
 	var sentences []string
-	if o.genesisFile != "" && !o.isJoinedByAddress() {
+	if o.needsGenesisFile() {
 		sentences = append(sentences, "Copy the genesis file "+o.genesisFile+" there first.")
 	}
 	if o.inContainer() && len(o.node.Announce) == 0 {
-		return strings.Join(append(sentences, "From outside this container's network, use the address of its host with the published port instead."), " ")
+		sentences = append(sentences, "From outside this container's network, use the address of its host with the published port instead.")
+	} else if !isBrief {
+		sentences = append(sentences, o.generalAdvice())
 	}
-	if o.node.MDNS && !o.isJoinedByAddress() {
-		sentences = append(sentences, "On the same local network you can usually leave out --bootstrap.")
+	return strings.Join(sentences, " ")
+}
+
+// generalAdvice returns the variants of the command that joins this node.
+func (o *options) generalAdvice() string {
+	if o.isJoinedByAddress() {
+		return "For a second node on this machine, add --ephemeral to that command."
 	}
 	second := "For a second node on this machine, add --ephemeral."
-	if o.isJoinedByAddress() {
-		second = "For a second node on this machine, add --ephemeral to that command."
-	}
-	if strings.Contains(o.joinCommand(addr), "--data-dir") {
+	if o.needsGenesisFile() && o.sameDirectoryFlag() != "" {
 		second = "For a second node on this machine, use --ephemeral instead of --data-dir."
 	}
-	return strings.Join(append(sentences, second), " ")
+	if o.node.MDNS {
+		return "On the same local network you can usually leave out --bootstrap. " + second
+	}
+	return second
 }
 
 func isLoopback(s string) bool {

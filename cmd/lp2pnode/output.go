@@ -34,6 +34,9 @@ func newPrinter(w io.Writer) *printer {
 	return p
 }
 
+// isTerminal reports whether a person reads the output, and not a script or a log.
+func (p *printer) isTerminal() bool { return p.width > 0 }
+
 // Write implements io.Writer.
 func (p *printer) Write(b []byte) (n int, err error) {
 	if p.flush() == nil {

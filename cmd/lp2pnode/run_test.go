@@ -65,20 +65,20 @@ func TestAdviceDependsOnTheNetwork(t *testing.T) {
 	o := &options{node: node.DefaultConfig()}
 	o.node.Params = node.LANParams()
 	const lan, loopback = "/ip4/192.168.1.5/tcp/9470", "/ip4/127.0.0.1/tcp/9470"
-	if got := o.advice(lan); !strings.Contains(got, "leave out --bootstrap") || strings.Contains(got, "genesis") {
+	if got := o.advice(lan, false); !strings.Contains(got, "leave out --bootstrap") || strings.Contains(got, "genesis") {
 		t.Errorf("with mDNS: got %q", got)
 	}
 	o.genesisFile = "lab.json"
 	o.node.Params.ChainID = "lab"
-	if got := o.joinCommand(lan) + "\n" + o.advice(lan); got != "lp2pnode join "+lan+"\nFor a second node on this machine, add --ephemeral to that command." {
+	if got := o.joinCommand(lan) + "\n" + o.advice(lan, false); got != "lp2pnode join "+lan+"\nFor a second node on this machine, add --ephemeral to that command." {
 		t.Errorf("with an open chain: got %q", got)
 	}
 	o.node.MDNS = false
 	o.node.ShareGenesis = false
-	if got := o.advice(lan); strings.Contains(got, "leave out --bootstrap") || !strings.Contains(got, "Copy the genesis file") {
+	if got := o.advice(lan, false); strings.Contains(got, "leave out --bootstrap") || !strings.Contains(got, "Copy the genesis file") {
 		t.Errorf("without mDNS, with a genesis file: got %q", got)
 	}
-	if got := o.advice(loopback); !strings.Contains(got, "this machine only") {
+	if got := o.advice(loopback, false); !strings.Contains(got, "this machine only") {
 		t.Errorf("on loopback: got %q", got)
 	}
 	for addr, public := range map[string]bool{

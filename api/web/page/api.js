@@ -10,7 +10,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
- *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[]}} Status
+ *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean}} Status
  * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string,
  *   validator?: string, power?: number}} Vote
  *   one with decided_at has passed in a block that is not final yet

@@ -3,7 +3,6 @@
 import { urlOf } from "./api.js";
 import { h } from "./dom.js";
 import { isLoopback, short } from "./format.js";
-import { traits } from "./traits.js";
 import { nameOf } from "./validators.js";
 
 /**
@@ -11,13 +10,20 @@ import { nameOf } from "./validators.js";
  * @typedef {import("./live.js").Live} Live
  */
 
+/** The genesis hash of the built-in chain, which every node has. */
+const TRIAL = "f399ae0013d5303062e66d1c923bc3e83404f882c7fb856996f8e552f131b6ec";
+
 /**
- * Returns the command that joins the network of this node.
- * @param {Status | null} status @param {string} chainID
+ * Returns the command that joins the network of this node, up to the address, or "" if that takes an invitation.
+ * The node prints the same command when it starts.
+ * @param {Status | null} status
  */
-function joinCommand(status, chainID) {
-  const address = status && (status.addresses.find((a) => !isLoopback(a)) || status.addresses[0]);
-  return "lp2pnode" + (chainID === "lan" ? "" : " --genesis FILE") + (address ? " --bootstrap " + address : "");
+export function joinCommand(status) {
+  if (!status?.addresses.length || status.members_only) return "";
+  const isTrial = status.genesis === TRIAL;
+  if (!isTrial && !status.shares_genesis) return "";
+  if (isLoopback(status.addresses[0])) return "lp2pnode --ephemeral --bootstrap";
+  return isTrial ? "lp2pnode --bootstrap" : "lp2pnode join";
 }
 
 /**
@@ -48,24 +54,25 @@ export function howToBeInvited({ status, validators }) {
 /**
  * Shows how others join. The QR code leads to this page. If the page is at an address that only this
  * machine reaches, the code on a wall has the command.
- * @param {Live} live @param {import("./api.js").Params} params
+ * @param {Live} live
  */
-export function howToJoin(live, params) {
+export function howToJoin(live) {
   const { status } = live;
   const wall = location.hash.startsWith("#/wall");
   const leave = wall && h("a", { class: "leave", href: "#/network" }, "Leave the wall");
   const toWall = h("p", { class: "about" }, h("a", { href: "#/wall" }, "Show this view on a wall"));
-  // An invitation also gives a ledger's new node its genesis file and a final block to trust.
-  if (traits.byTurns || status?.members_only) return h("div", { class: "join" }, howToBeInvited(live), toWall, leave);
-  let command = joinCommand(status, params.chain_id);
+  const start = joinCommand(status);
+  if (!status || !start) return h("div", { class: "join" }, howToBeInvited(live), toWall, leave);
+  const [address] = status.addresses;
+  const typed = wall ? address.replace(/^\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2") : address; // people have to type it
+  const command = `${start} ${typed}`;
   const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
   const page = location.origin + location.pathname;
-  if (wall) command = command.replace(/\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2"); // people have to type it
   return h("div", { class: "join" },
     local ? wall && qrCode(command) : qrCode(page),
     h("div", {},
       h("p", {},
-        status?.addresses.every(isLoopback) ? "To join on this machine: " : "To join from another machine: ",
+        isLoopback(address) ? "To join on this machine: " : "To join from another machine: ",
         h("code", {}, command)),
       toWall,
       !local && h("p", {}, "Open this page on a phone: ", h("code", {}, page)),

@@ -157,7 +157,7 @@ async function showEnded(live, status, main, signal) {
 }
 
 /** @type {import("./main.js").View} */
-export async function show({ live, params }, main, _args, signal) {
+export async function show({ live }, main, _args, signal) {
   main.classList.add("ledger");
   if (live.status?.ended) return showEnded(live, live.status, main, signal);
   const rate = h("p", { class: "big", id: "rate" });
@@ -188,7 +188,7 @@ export async function show({ live, params }, main, _args, signal) {
     validators.draw(live.validators, status);
     update(members, memberTable(membersOf(statesOf(live.validators, status), register)));
     update(facts, ledgerFacts(status));
-    update(join, howToJoin(live, params));
+    update(join, howToJoin(live));
   };
   const drawRate = () => setText(rate, count(perMinute(live.heads, nodeTime())));
   const refreshAccounts = refresher(3 * REFRESH_MS, signal, async () => {

@@ -90,7 +90,7 @@ export async function show(app, main, _args, signal) {
             + `The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`)),
       balance?.element),
     map.element, recent.element, facts, plots,
-    howToJoin(live, params));
+    howToJoin(live));
 
   await live.loadHeads();
   let tipTime = Date.now();

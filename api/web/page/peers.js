@@ -4,7 +4,7 @@ import { get } from "./api.js";
 import { droppedSection, interfaceSection, missingSection } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, duration, isLoopback, nodeName, plural, short } from "./format.js";
-import { howToBeInvited } from "./join.js";
+import { howToBeInvited, joinCommand } from "./join.js";
 import { ifMined, traits } from "./traits.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
 import { END, nameOf } from "./validators.js";
@@ -81,6 +81,7 @@ export async function show(app, main, _args, signal) {
       get("/v1/discovery", signal),
     ]);
     const isOpen = !live.status?.members_only;
+    const command = joinCommand(live.status);
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
     const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
     update(body, validators !== null && validatorSection(validators),
@@ -97,8 +98,8 @@ export async function show(app, main, _args, signal) {
       section("Disconnected peers", "Peers that disconnected or were refused, and why.",
         others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
       interfaceSection(discovery),
-      section("Addresses of this node", isOpen ? "Others can join with one of these: lp2pnode --bootstrap ADDRESS" : "",
-        !isOpen && howToBeInvited(live),
+      section("Addresses of this node", command && `Others can join with one of these: ${command} ADDRESS`,
+        !command && howToBeInvited(live),
         live.status && live.status.addresses.length > 0
           ? addressList(live.status.addresses)
           : h("p", { class: "quiet" }, "Unknown.")));
