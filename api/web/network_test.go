@@ -208,6 +208,17 @@ func startLab(t *testing.T, nodes int, interval time.Duration) (url string) {
 	return newServer(t, s).URL
 }
 
+func TestEveryAddressOfALabLeadsToItsButtons(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	url := startLab(t, 2, time.Second)
+	b.open(url + "/#/chain")
+	if !eval[bool](b, `document.querySelector('header a[href="#/lab"]') !== null`) {
+		t.Fatal("no tab leads to the lab")
+	}
+	b.open(url + "/")
+	b.awaitText("#do-forge", "Send a forged block")
+}
+
 // TestLabSplitsAndJoinsByButtons uses the page of a lab as a class would.
 func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)

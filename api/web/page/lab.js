@@ -94,6 +94,4 @@ export async function show(_app, main, _args, signal) {
     window.clearInterval(timer);
     map.close();
   });
-  // From now on, the tab Network leads here.
-  document.querySelector('header nav [data-tab="network"]')?.setAttribute("href", "#/lab");
 }

@@ -5,6 +5,7 @@ export const traits = {
   byTurns: false, // validators take turns, so nobody mines
   organisations: false, // only their keys write, and they need no coins
   ended: false, // the validators have ended the ledger; the page loads itself again if that changes
+  lab: false, // the node is one of lp2pnode lab
   coins: true, // the genesis or the rewards give some to somebody
 };
 
