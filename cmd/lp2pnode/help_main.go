@@ -11,6 +11,14 @@ var miningFlags = []string{
 	"mine", "mine-empty", "mine-heartbeat", "mine-alone", "miner-address", "miner-threads", "max-hashrate", "block-data", "min-fee", "free-rate",
 }
 
+// listedSettings has the commands that accept every setting of the node, with those that their help lists.
+var listedSettings = map[string][]string{
+	"lp2pnode found":  {"data-dir", "api", "listen", "announce", "node-key-agent", "predecessor"},
+	"lp2pnode join":   {"data-dir", "api", "listen", "announce", "node-key-agent", "predecessor", "genesis", "ephemeral"},
+	"lp2pnode doctor": {"data-dir", "api", "bootstrap"},
+	"lp2pnode config": {"data-dir"},
+}
+
 // manualPages has the page in docs that explains a command further.
 var manualPages = map[string]string{
 	"record": "recording", "verify": "verifying", "receipt": "verifying", "find": "searching", "history": "searching", "records": "searching",

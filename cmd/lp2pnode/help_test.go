@@ -53,6 +53,86 @@ func TestFirstHelpFitsAScreen(t *testing.T) {
 	}
 }
 
+var commandsWithShortHelp = []string{"found", "join", "doctor", "config"}
+
+// flagsIn returns the flags that begin a line in the output of a command.
+func flagsIn(t *testing.T, args ...string) (flags []string) {
+	_, out, _ := execute(t, nil, args...)
+	for _, m := range regexp.MustCompile(`(?m)^ *(?:-\w, )?(--[\w-]+)`).FindAllStringSubmatch(out, -1) {
+		flags = append(flags, m[1])
+	}
+	return flags
+}
+
+func TestShortHelpListsOwnFlagsAndPointsToTheRest(t *testing.T) {
+	ofNode := flagsIn(t, "run", "--help")
+	for _, command := range commandsWithShortHelp {
+		_, help, _ := execute(t, nil, command, "--help")
+		listed := flagsIn(t, command, "--help")
+		if len(listed) > 20 || !strings.Contains(help, "lp2pnode run --help") {
+			t.Errorf("%s: want at most 20 flags and the command that lists the rest, got %d flags", command, len(listed))
+		}
+		for _, flag := range flagsIn(t, "__complete", command, "--") {
+			if !slices.Contains(listed, flag) && !slices.Contains(ofNode, flag) {
+				t.Errorf("no help lists %s %s", command, flag)
+			}
+		}
+	}
+}
+
+func TestShortHelpListsTheFlagsThatTheManualPasses(t *testing.T) {
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := []string{string(readme)}
+	names, _ := fs.Glob(docs.Pages(), "*.md") // the pattern is valid
+	for _, name := range names {
+		page, err := fs.ReadFile(docs.Pages(), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, string(page))
+	}
+	for _, command := range commandsWithShortHelp {
+		_, help, _ := execute(t, nil, command, "--help") // for its examples
+		uses := regexp.MustCompile("(lp2pnode |`)"+command+" [^`|;\n]*").FindAllString(strings.Join(pages, "\n")+help, -1)
+		passed := regexp.MustCompile(`--[\w-]+`).FindAllString(strings.Join(uses, "\n"), -1)
+		if len(passed) == 0 {
+			t.Errorf("found no example of %s with a flag", command)
+		}
+		listed := flagsIn(t, command, "--help")
+		for _, flag := range passed {
+			if !slices.Contains(listed, flag) {
+				t.Errorf("the manual passes %s to %s, so add it to listedSettings", flag, command)
+			}
+		}
+	}
+}
+
+func TestFullHelpCompletionAndManPagesHaveEverySetting(t *testing.T) {
+	lists := map[string][]string{"run --help": flagsIn(t, "run", "--help"), "help all": flagsIn(t, "help", "all")}
+	for _, command := range commandsWithShortHelp {
+		lists["the completion of "+command] = flagsIn(t, "__complete", command, "--")
+		cmd, _, err := newRoot(newCLI(nil, nil, nil, nil)).Find([]string{command})
+		if err != nil {
+			t.Fatal(err)
+		}
+		page, err := manPage(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lists["the man page of "+command] = regexp.MustCompile(`--[\w-]+`).FindAllString(page, -1)
+	}
+	for where, flags := range lists {
+		for _, row := range newSettings(nil).table {
+			if !slices.Contains(flags, "--"+row.name) {
+				t.Errorf("%s lacks --%s", where, row.name)
+			}
+		}
+	}
+}
+
 func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	visit(cmd)
 	for _, sub := range cmd.Commands() {

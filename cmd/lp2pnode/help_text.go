@@ -59,7 +59,8 @@ func (h *helper) show(cmd *cobra.Command, _ []string) {
 		return
 	}
 	parts = append(parts, h.commandList("Commands:", cmd.Commands()))
-	if parts = append(parts, h.allFlags(cmd)...); cmd.HasAvailableSubCommands() {
+	parts = append(parts, h.listedFlags(cmd)...)
+	if cmd.HasAvailableSubCommands() {
 		parts = append(parts, fmt.Sprintf("Use \"%s [command] --help\" for the help of a command.", cmd.CommandPath()))
 	}
 	h.print(parts)
@@ -124,6 +125,23 @@ func (h *helper) commandList(heading string, commands []*cobra.Command) string {
 		text += "\n" + line
 	}
 	return strings.TrimSuffix(text, heading)
+}
+
+// listedFlags returns the flags for the help of a command. Those that it leaves out are not hidden, so the man
+// pages and completion have them.
+func (h *helper) listedFlags(cmd *cobra.Command) []string {
+	listed, isShort := listedSettings[cmd.CommandPath()]
+	if !isShort {
+		return h.allFlags(cmd)
+	}
+	isListed := func(f *pflag.Flag) bool {
+		_, isSetting := h.settings.flags[f.Name]
+		return !isSetting || slices.Contains(listed, f.Name)
+	}
+	return []string{
+		h.flagList("Flags:", cmd, isListed),
+		manual.Wrap("The command also accepts all other flags of a node, which lp2pnode run --help lists.", h.width()),
+	}
 }
 
 func (h *helper) allFlags(cmd *cobra.Command) []string {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -27,7 +28,11 @@ func (p *program) listCommands(parent, name string) {
 	if all, err := p.command("help all").Output(); command == "" && err == nil && strings.Contains(string(all), "Keep records:") {
 		help = "\n" + string(all) // the first help has only the everyday commands
 	}
-	for _, m := range helpFlag.FindAllStringSubmatch(help, -1) {
+	flags := helpFlag.FindAllStringSubmatch(help, -1)
+	if strings.Contains(help, "lp2pnode run --help") { // it points there for the rest
+		flags = append(flags, p.nodeFlagsOf(command)...)
+	}
+	for _, m := range flags {
 		for _, flag := range strings.Fields(m[1] + " " + m[2]) {
 			if m[3] != "" {
 				flag += " VALUE"
@@ -44,6 +49,14 @@ func (p *program) listCommands(parent, name string) {
 		p.facts.add("command %s", strings.TrimSpace(command+" "+m[1]))
 		p.listCommands(command, m[1])
 	}
+}
+
+// nodeFlagsOf returns the matches of helpFlag for those flags of a node that completion offers for a command.
+func (p *program) nodeFlagsOf(command string) [][]string {
+	offered := "\n" + p.run("__complete", command, "--")
+	return slices.DeleteFunc(helpFlag.FindAllStringSubmatch(p.run("run --help"), -1), func(m []string) bool {
+		return !strings.Contains(offered, "\n"+m[2]+"\t")
+	})
 }
 
 // hasHidden reports whether the fact is a command or flag that works although the help omits it.

@@ -28,6 +28,22 @@ func TestProgramServesUsersOfReleases(t *testing.T) {
 	})
 }
 
+func TestReleaseFreezesTheFlagsThatAShortHelpLeavesOut(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	today := newProgram(t, todaysProgram(t), t.TempDir())
+	today.listCommands("", "run")
+	ofNode := today.facts.sorted()
+	for _, command := range []string{"found", "join", "doctor", "config"} {
+		today.listCommands("", command)
+		for _, fact := range ofNode {
+			if want := strings.Replace(fact, "flag run ", "flag "+command+" ", 1); !today.facts[want] {
+				t.Errorf("a release would not freeze %s", want)
+			}
+		}
+	}
+}
+
 // breaks returns what the program no longer offers, and what an old route now requires.
 func (p *program) breaks(frozen facts) (list []string) {
 	for _, fact := range frozen.without(p.facts) {
