@@ -83,6 +83,26 @@ func TestConfigCheckKnowsTheAddressesOfClients(t *testing.T) {
 	}
 }
 
+func TestConfigShowsTheAddressesOfClientsWithoutPasswords(t *testing.T) {
+	for api, want := range map[string]string{
+		"127.0.0.1:1":                     `"127.0.0.1:1"`,
+		"a:1,b:2":                         `["a:1","b:2"]`,
+		"https://anna:secret@b":           `"https://USER:PASSWORD@b"`,
+		"a:1 https://anna:secret,2@b/api": `["a:1","https://USER:PASSWORD@b/api"]`,
+	} {
+		for _, given := range []struct{ env, flags []string }{
+			{env: []string{"LP2P_API=" + api}},
+			{flags: []string{"--api", api}},
+			{flags: []string{"--config", writeConfig(t, "api = [%q]", api)}},
+		} {
+			code, stdout, stderr := execute(t, append(given.env, "HOME="+t.TempDir()), append([]string{"config"}, given.flags...)...)
+			if code != exitSuccess || !strings.Contains(stdout, " "+want+" ") || strings.Contains(stdout+stderr, "secret") {
+				t.Errorf("%q: want %s, got status %d and %s%s", given, want, code, stdout, stderr)
+			}
+		}
+	}
+}
+
 func TestRepeatedFlagWithASingleTokenMeansTheLastAddress(t *testing.T) {
 	var mu sync.Mutex
 	var sent []string // the address and the token of each request
