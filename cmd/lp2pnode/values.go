@@ -136,8 +136,12 @@ func (e environment) cleanEntries(s string) (string, error) {
 	if strings.Contains(s, `"`) { // pflag reads it as CSV
 		return s, nil
 	}
+	s = spaceAtEquals.ReplaceAllString(s, "=")
+	if path, err := e.cleanPath(input.Trim(s)); err == nil && hasCommaInDirectory(path) {
+		return `"` + path + `"`, nil
+	}
 	var entries []string
-	for entry := range strings.SplitSeq(spaceAtEquals.ReplaceAllString(s, "="), ",") {
+	for entry := range strings.SplitSeq(s, ",") {
 		name, _, _ := strings.Cut(entry, "=")
 		switch address, err := input.Address(name); {
 		case strings.ContainsAny(entry, `/\`):
@@ -159,6 +163,18 @@ func (e environment) cleanEntries(s string) (string, error) {
 }
 
 var spaceAtEquals = regexp.MustCompile(`\s*=\s*`)
+
+// upToLastComma matches a path up to the end of the last name that has a comma.
+var upToLastComma = regexp.MustCompile(`^.*,[^/\\=]*`)
+
+// hasCommaInDirectory reports whether the commas of a path belong to directories that exist, so that it is no list.
+func hasCommaInDirectory(path string) bool {
+	if !strings.ContainsAny(path, `/\`) {
+		return false
+	}
+	info, err := os.Stat(upToLastComma.FindString(path))
+	return err == nil && info.IsDir()
+}
 
 // cleanEntryPath refuses a new directory that looks like several entries.
 func (e environment) cleanEntryPath(s string) (string, error) {
