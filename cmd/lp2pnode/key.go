@@ -116,7 +116,7 @@ func newKeyNew(k *keyring) *cobra.Command {
 			case err != nil: // the use of a key depends on the chain
 			case params.Organisations != nil:
 				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", k.reference(e), k.nodeFlags())
-			default:
+			case !out.isTerminal(): // Few people want a key for mining, but scripts may read this line.
 				command := "lp2pnode --miner-address " + string(e.Address)
 				if dir := k.options.node.DataDir; !userdir.Same(dir, k.env.plainDir()) {
 					command += " --data-dir " + shellQuote(dir)

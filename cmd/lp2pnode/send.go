@@ -284,9 +284,19 @@ func (s *sender) newSent(r client.Sent) *sent {
 	return &sent{ID: r.Transaction.ID(), Transaction: client.Transaction{Transaction: r.Transaction}, State: r.State, Reused: r.Reused, Organisation: s.name}
 }
 
+// printSent shows a transaction and its state. On a terminal, a record lacks its nonce and data, which tx shows.
 func printSent(out *printer, tx *sent) {
 	out.row("transaction", tx.ID)
-	printTransaction(out, tx.Transaction.Transaction, tx.Organisation, tx.Organisation != "")
+	t := tx.Transaction.Transaction
+	isRecord := t.To == ""
+	if isRecord && out.isTerminal() {
+		out.row("from", senderText(t.From, tx.Organisation))
+		if t.Fee > 0 {
+			out.row("fee", t.Fee)
+		}
+	} else {
+		printTransaction(out, t, tx.Organisation, tx.Organisation != "")
+	}
 	if tx.State == client.SendPending {
 		out.row("state", "pending: the node has it, but it is not recorded yet")
 	} else {
