@@ -107,7 +107,7 @@ type Policy struct {
 }
 
 // New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the
-// long run. With 0, that is one full block or several smaller ones. pace is the lasting time between two small
+// long run. With 0, that is one full block or several smaller ones. pace is the sustained time between two small
 // pairs, of at most MaxPaceSlots, or 0. Where both apply, the slower one decides.
 func New(params *chain.Params, blocksPerSlot uint64, pace time.Duration) *Policy {
 	p := &Policy{
