@@ -110,7 +110,7 @@ func checkBounds(ctx context.Context, h host.Host, id peer.ID) error {
 // checkOtherChain says how to get onto the chain of the node at an address. offered says that this node
 // hands out its genesis file.
 func (c *checker) checkOtherChain(address string, genesis chain.Hash, offered bool) Result {
-	isProvisional := c.cfg.Node.DataDir != "" && trial.IsMarked(c.fs, c.cfg.Node.DataDir)
+	isProvisional := c.cfg.Node.DataDir != "" && trial.Replacement{FS: c.fs, Dir: c.cfg.Node.DataDir}.CheckLocked() == nil
 	if offered && c.cfg.AdoptsChain && !c.running {
 		start := "first"
 		if isProvisional {
