@@ -47,8 +47,8 @@ network, or at the address given with --announce.
 The ledger adopts rules 2, which give quicker receipts, as soon as all its nodes run. It keeps rules 1
 if one founder passes --rules 1 or runs a release that does not know rules 2.
 
-The command accepts the same flags as a node. With --json, it prints one line for each step: the
-invitation, the list, and the start of the node.`
+With --json, the command prints one line for each step: the invitation, the list, and the start of
+the node.`
 
 func newFound(c *cli) *cobra.Command {
 	p := newParticipant(c)

@@ -128,9 +128,9 @@ func newJoin(c *cli) *cobra.Command {
 		Long: `Join a network and run a node. For an open chain, pass the ADDRESS of one of its nodes, as a host
 name, HOST:PORT or a multiaddr. Any other network needs an INVITATION, which one of its nodes creates
 with lp2pnode invite. If the default data directory has another chain, the new one gets a directory
-beside it. The command accepts the same flags as a node. You only need to join once; afterwards,
-start the node with the command that join prints. A member that has been away for so long that it
-does not know the network's owner any more joins again with a new invitation, and keeps its data.
+beside it. You only need to join once; afterwards, start the node with the command that join prints.
+A member that has been away for so long that it does not know the network's owner any more joins
+again with a new invitation, and keeps its data.
 
 If INVITATION comes from lp2pnode found, also pass your organisation's name with --organisation. The
 command then creates your keys, waits for the other organisations, and asks you to confirm the

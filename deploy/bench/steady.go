@@ -4,7 +4,7 @@ package main
 func steady() []suite {
 	const wait, cost, disk = "BenchmarkSteadyWait", "BenchmarkSteadyCost", "Linux, with TMPDIR on a disk"
 	waits := suite{"./deploy/system", wait, "3x", []row{
-		{what: "serve: lasting wait for a receipt at 20 records a second, against a fresh ledger's, median, ms", run: wait + "/rate=20", result: "p50-ms", reference: "fresh-p50-ms", ratio: "of-fresh", max: 1.2},
+		{what: "serve: wait for a receipt at a sustained 20 records a second, against a fresh ledger's, median, ms", run: wait + "/rate=20", result: "p50-ms", reference: "fresh-p50-ms", ratio: "of-fresh", max: 1.2},
 		{what: "the same at 50 a second", run: wait + "/rate=50", result: "p50-ms", reference: "fresh-p50-ms", ratio: "of-fresh", max: 2},
 	}}
 	costs := suite{dir: "./deploy/system", bench: cost, time: "1x"}
