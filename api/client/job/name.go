@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -117,19 +118,19 @@ func (o *VerifyOptions) askAboutLineage(ctx context.Context, tx *chain.Transacti
 	if subject == r.ID.String() {
 		subject = ""
 	}
-	b, ok := place(tx.Data, r.ID, r.Location, r.Organisation)
+	b, ok := logchain.NewEntry(tx.Data, r.ID, r.Location, r.Organisation)
 	if !ok {
 		return nil
 	}
 	l := &record.Lineage{}
 	if b.Previous != (chain.Hash{}) {
-		before, err := firstRecord(ctx, o.Client, r.From, b.Previous)
+		before, err := logchain.FirstRecord(ctx, o.Client, r.From, b.Previous)
 		if before.After+before.Lines > b.After {
 			l.RepeatedLine = b.After + 1
 		}
-		var fork placed
-		if b, fork, l.Err = traceLog(ctx, o.Client, r.From, b, overtaking); fork.Lines > 0 {
-			l.Fork, l.ForkLine = fork.id, fork.After+1
+		var fork logchain.Entry
+		if b, fork, l.Err = logchain.Trace(ctx, o.Client, r.From, b, logchain.Overtaking); fork.Lines > 0 {
+			l.Fork, l.ForkLine = fork.ID, fork.After+1
 		}
 		l.Err = cmp.Or(l.Err, err)
 	}

@@ -1,4 +1,4 @@
-package job_test
+package client_test
 
 import (
 	"crypto/sha256"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -43,11 +43,23 @@ func TestOfTwoBranchesAtTheLimitOfOvertakingOneIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 		earlierID := sent[0].Transaction.ID()
-		if fork, err := job.TraceLog(t.Context(), c, earlierID, limit); fork != (chain.Hash{}) || (err != nil) != tooFar {
+		if fork, err := forkOfLog(t, c, earlierID, limit); fork != (chain.Hash{}) || (err != nil) != tooFar {
 			t.Errorf("%d records between: the earlier branch has the fork %s, and the error %v", between, fork, err)
 		}
-		if fork, err := job.TraceLog(t.Context(), c, sent[len(sent)-1].Transaction.ID(), limit); !tooFar && (fork != earlierID || err != nil) {
+		if fork, err := forkOfLog(t, c, sent[len(sent)-1].Transaction.ID(), limit); !tooFar && (fork != earlierID || err != nil) {
 			t.Errorf("%d records between: the later branch has the fork %s, and the error %v", between, fork, err)
 		}
 	}
+}
+
+// forkOfLog returns the fork of the log that ends with a record, under a limit of overtaking.
+func forkOfLog(t *testing.T, c *client.Client, id chain.Hash, limit int) (chain.Hash, error) {
+	page, err := c.FindRecords(t.Context(), client.RecordQuery{ID: id})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := page.Records[0]
+	last, _ := logchain.NewEntry(r.Text, r.ID, r.Location, "")
+	_, fork, err := logchain.Trace(t.Context(), c, r.From, last, limit)
+	return fork.ID, err
 }

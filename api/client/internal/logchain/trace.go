@@ -1,4 +1,4 @@
-package job
+package logchain
 
 import (
 	"context"
@@ -12,10 +12,10 @@ import (
 
 const (
 	historyPage = 100
-	// overtaking is how many entries of a key's history a batch may come before the one that it
+	// Overtaking is how many entries of a key's history a batch may come before the one that it
 	// follows. Several batches are on their way at a time, so honest ones do that too, also those
 	// of several logs of one key. A batch that is further ahead could hide from a later branch.
-	overtaking = 1000
+	Overtaking = 1000
 )
 
 var errRepeated = errors.New("a batch is on record twice")
@@ -26,17 +26,17 @@ type trace struct {
 	node  *client.Client
 	key   chain.Address
 	exact bool // it reads no history
-	limit int  // overtaking, or less in a test
+	limit int  // Overtaking, or less in a test
 
-	at   placed // the batch that it has reached
-	fork placed // the earlier branch that is nearest to the start of the log, or zero
+	at   Entry // the batch that it has reached
+	fork Entry // the earlier branch that is nearest to the start of the log, or zero
 
-	earlier []placed // the entries of the key's history before at that were read, the latest first
-	cursor  string   // of the entries before those, or "" if there are none
+	earlier []Entry // the entries of the key's history before at that were read, the latest first
+	cursor  string  // of the entries before those, or "" if there are none
 }
 
-// traceLog returns the first batch of a log, and a branch that came before that of last, or zero.
-func traceLog(ctx context.Context, node *client.Client, key chain.Address, last placed, limit int) (first, fork placed, err error) {
+// Trace returns the first batch of a log, and a branch that came before that of last, or zero.
+func Trace(ctx context.Context, node *client.Client, key chain.Address, last Entry, limit int) (first, fork Entry, err error) {
 	t := &trace{node: node, key: key, at: last, limit: limit}
 	if err = t.run(ctx); errors.Is(err, errRepeated) { // a branch may lie between the two records
 		t = &trace{node: node, key: key, at: last, limit: limit, exact: true}
@@ -59,24 +59,24 @@ func (t *trace) run(ctx context.Context) (err error) {
 	if err != nil || t.exact {
 		return err
 	}
-	first, err := firstRecord(ctx, t.node, t.key, t.at.hash)
-	if err == nil && first.id != t.at.id {
+	first, err := FirstRecord(ctx, t.node, t.key, t.at.Hash)
+	if err == nil && first.ID != t.at.ID {
 		return errRepeated
 	}
 	return err
 }
 
 // moveTo sets t.at, and keeps what was read of the history before it.
-func (t *trace) moveTo(b placed) {
-	if i := slices.IndexFunc(t.earlier, func(e placed) bool { return e.id == b.id }); i >= 0 {
+func (t *trace) moveTo(b Entry) {
+	if i := slices.IndexFunc(t.earlier, func(e Entry) bool { return e.ID == b.ID }); i >= 0 {
 		t.at, t.earlier = b, t.earlier[i+1:]
 	} else {
-		t.at, t.earlier, t.cursor = b, nil, fmt.Sprintf("%d:%d", b.at.Height, b.at.Index)
+		t.at, t.earlier, t.cursor = b, nil, fmt.Sprintf("%d:%d", b.Location.Height, b.Location.Index)
 	}
 }
 
 // find returns the index of the first entry that fits among the n before t.at, or -1.
-func (t *trace) find(ctx context.Context, n int, fits func(*placed) bool) (int, error) {
+func (t *trace) find(ctx context.Context, n int, fits func(*Entry) bool) (int, error) {
 	for i := 0; i < n; i++ {
 		for i == len(t.earlier) {
 			if t.cursor == "" {
@@ -98,9 +98,9 @@ func (t *trace) readPage(ctx context.Context) error {
 		return err
 	}
 	for _, e := range page.Entries {
-		var b placed
+		var b Entry
 		if tx := e.Transaction.Transaction; tx != nil && tx.From == t.key {
-			b, _ = place(tx.Data, e.ID, e.Location, e.Organisation) // any other data has no Previous
+			b, _ = NewEntry(tx.Data, e.ID, e.Location, e.Organisation) // any other data has no Previous
 		}
 		t.earlier = append(t.earlier, b)
 	}
@@ -111,11 +111,11 @@ func (t *trace) readPage(ctx context.Context) error {
 // readHistory goes back as long as the batch before is near, and no other one continues it.
 func (t *trace) readHistory(ctx context.Context) error {
 	for previous := t.at.Previous; previous != (chain.Hash{}); previous = t.at.Previous {
-		i, err := t.find(ctx, historyPage, func(b *placed) bool { return b.hash == previous && b.Lines > 0 })
+		i, err := t.find(ctx, historyPage, func(b *Entry) bool { return b.Hash == previous && b.Lines > 0 })
 		if i < 0 {
 			return err
 		}
-		if rival, err := t.find(ctx, i+1+t.limit, func(b *placed) bool { return b.Previous == previous }); rival >= 0 || err != nil {
+		if rival, err := t.find(ctx, i+1+t.limit, func(b *Entry) bool { return b.Previous == previous }); rival >= 0 || err != nil {
 			return err
 		}
 		t.moveTo(t.earlier[i])
@@ -125,15 +125,15 @@ func (t *trace) readHistory(ctx context.Context) error {
 
 // stepBack asks for the batch before, and for the first that continues it.
 func (t *trace) stepBack(ctx context.Context) error {
-	var before, next placed
+	var before, next Entry
 	var overtook bool
 	for b, err := range around(ctx, t.node, t.key, t.at.Previous) {
 		switch {
 		case err != nil:
 			return err
-		case b.hash != t.at.Previous && next.Lines == 0:
+		case b.Hash != t.at.Previous && next.Lines == 0:
 			next, overtook = b, before.Lines == 0
-		case b.hash == t.at.Previous && before.Lines == 0:
+		case b.Hash == t.at.Previous && before.Lines == 0:
 			before = b
 		}
 		if next.Lines > 0 && before.Lines > 0 {
@@ -143,15 +143,15 @@ func (t *trace) stepBack(ctx context.Context) error {
 	switch {
 	case before.Lines == 0 || next.Lines == 0:
 		return fmt.Errorf("the node does not have the batch that ends with line %d", t.at.After)
-	case next.hash != t.at.hash:
+	case next.Hash != t.at.Hash:
 		t.fork, overtook = next, false
-	case next.id != t.at.id && !t.exact:
+	case next.ID != t.at.ID && !t.exact:
 		return errRepeated
 	}
 	if t.moveTo(before); !overtook {
 		return nil
 	}
-	i, err := t.find(ctx, t.limit, func(b *placed) bool { return b.id == next.id })
+	i, err := t.find(ctx, t.limit, func(b *Entry) bool { return b.ID == next.ID })
 	if i < 0 && err == nil {
 		err = fmt.Errorf("the key has recorded line %d long before the lines that it follows, so it can replace it unnoticed", next.After+1)
 	}
