@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/miner"
@@ -21,7 +22,7 @@ func (n *Node) limitNewcomer(sealer miner.Sealer) miner.Sealer {
 		return sealer
 	}
 	n.hashLimit = hashlimit.New(hashlimit.Config{
-		Sealer: limitable, Params: cfg.Params, Store: n.store, Self: n.key.address,
+		Sealer: limitable, Params: cfg.Params, Header: n.storedHeader, Self: n.key.address,
 		FS: cfg.FS, Path: cfg.path(hashlimitfile.Name), Logger: n.log, Advice: health.LiftHashLimit,
 		PeerHeight: n.greatestPeerHeight, PeerLimit: n.askPeerLimit,
 	})
@@ -64,4 +65,12 @@ func (n *Node) ownHashLimit() float64 {
 		return 0
 	}
 	return n.hashLimit.Limit()
+}
+
+func (n *Node) storedHeader(hash chain.Hash) (chain.Header, chain.Source, error) {
+	info, err := n.store.BlockInfo(hash)
+	if err != nil {
+		return chain.Header{}, chain.Source{}, err
+	}
+	return info.Header, info.Source, nil
 }

@@ -19,7 +19,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/miner"
@@ -46,8 +45,8 @@ type Limitable interface {
 type Config struct {
 	Sealer Limitable
 	Params chain.Params
-	Store  *store.Store
-	Self   chain.Address // of the node's key
+	Header func(chain.Hash) (chain.Header, chain.Source, error) // of a stored block
+	Self   chain.Address                                        // of the node's key
 	FS     vfs.FS
 	Path   string // of hashlimitfile.Name
 	Logger *slog.Logger
@@ -174,17 +173,17 @@ func (s *Sealer) decide(ctx context.Context, next chain.Header) error {
 func (s *Sealer) readChain(next chain.Header) (headers []chain.Header, hasMined bool, err error) {
 	hash := next.PrevHash
 	for range min(next.Height-1, maxSearched) {
-		info, err := s.cfg.Store.BlockInfo(hash)
+		header, source, err := s.cfg.Header(hash)
 		if err != nil {
 			return nil, false, err
 		}
-		if info.Source.Origin == chain.FromMiner || info.Header.Miner == s.cfg.Self {
+		if source.Origin == chain.FromMiner || header.Miner == s.cfg.Self {
 			return nil, true, nil
 		}
 		if len(headers) <= maxBlocks {
-			headers = append(headers, info.Header)
+			headers = append(headers, header)
 		}
-		hash = info.Header.PrevHash
+		hash = header.PrevHash
 	}
 	slices.Reverse(headers)
 	return headers, false, nil
