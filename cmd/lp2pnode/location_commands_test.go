@@ -199,6 +199,7 @@ func TestStartWarnsOfANewerCopyOfItsNode(t *testing.T) {
 	cfg.FS = vfs.Default
 	cfg.DataDir = filepath.Join(d.dir, "large")
 	cfg.Mine = true
+	cfg.MineAlone = true
 	cfg.MaxHashrate = 10_000
 	n := nodetest.Start(t, cfg)
 	nodetest.AwaitHeight(t, 1, n)
