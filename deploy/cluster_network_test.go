@@ -14,7 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 var miners = []string{"miner1", "miner2", "miner3"}
@@ -47,7 +47,7 @@ var minedBlock = regexp.MustCompile(`mined block \d+ +(\w+…\w+)`)
 func (c *cluster) awaitSharedBlock(t *testing.T) {
 	t.Helper()
 	ids := c.containers(t, miners...)
-	nodetest.Await(t, "a block of one miner at the other two", func() bool {
+	testenv.Await(t, "a block of one miner at the other two", func() bool {
 		logs := c.logs(t, ids)
 		for _, mined := range minedBlock.FindAllStringSubmatch(logs, -1) {
 			accepted := regexp.MustCompile(`(?m)^(\S+) .*received block \d+ +`+mined[1]+` +by miner\d +via .*$`).FindAllStringSubmatch(logs, -1)
@@ -128,12 +128,12 @@ func checkCutOff(t *testing.T, c *cluster) {
 	tier.Need(t, tier.Long) // it waits for over a minute
 	id, network := c.containers(t, "node1")[0], c.project+"_ledger"
 	others := c.containers(t, "node2", "node3", "node4")
-	nodetest.Await(t, "a healthy validator", func() bool { return c.healthy(t, []string{id}) })
+	testenv.Await(t, "a healthy validator", func() bool { return c.healthy(t, []string{id}) })
 	c.docker(t, "network", "disconnect", network, id)
 	began := time.Now()
 	// On a busy machine, health checks that time out make a container unhealthy too. They have no exit status 1.
 	const health = `{{.State.Health.Status}}{{range .State.Health.Log}} {{.ExitCode}}{{end}}`
-	nodetest.Await(t, "an unhealthy validator whose last health check has found a problem", func() bool {
+	testenv.Await(t, "an unhealthy validator whose last health check has found a problem", func() bool {
 		got := c.docker(t, "inspect", "-f", health, id)
 		return strings.HasPrefix(got, "unhealthy ") && strings.HasSuffix(got, " 1")
 	})
@@ -142,9 +142,9 @@ func checkCutOff(t *testing.T, c *cluster) {
 	if out, err := c.exec("docker", "exec", id, "/lp2pnode", "status", "--ready"); err == nil || !strings.Contains(out, "problem") {
 		t.Errorf("want a failed check as the cause, got %v\n%s", err, out)
 	}
-	nodetest.Await(t, "three healthy validators", func() bool { return c.healthy(t, others) })
+	testenv.Await(t, "three healthy validators", func() bool { return c.healthy(t, others) })
 	c.docker(t, "network", "connect", "--alias", "node1", network, id)
-	nodetest.Await(t, "the return of its health", func() bool { return c.healthy(t, []string{id}) })
+	testenv.Await(t, "the return of its health", func() bool { return c.healthy(t, []string{id}) })
 }
 
 func checkWithoutBootstrap(t *testing.T, c *cluster) {

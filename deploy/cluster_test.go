@@ -22,7 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // user is the user id of the image. It is not in use on any machine.
@@ -523,7 +523,7 @@ func (c *cluster) statuses(ids []string) ([]*client.Status, error) {
 func (c *cluster) await(t *testing.T, what string, ids []string, ok func([]*client.Status) bool) (all []*client.Status, took time.Duration) {
 	t.Helper()
 	began := time.Now()
-	nodetest.Await(t, what, func() bool {
+	testenv.Await(t, what, func() bool {
 		var err error
 		all, err = c.statuses(ids)
 		return err == nil && ok(all)

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // visitor is a user with a new home directory on the cluster's machine. Its node talks only to loopback.
@@ -59,7 +59,7 @@ func (v *visitor) start(line string) (stop func()) {
 // awaitBlocks waits until a command without flags reaches the visitor's node, which has blocks of a chain.
 func (v *visitor) awaitBlocks(chainID string) {
 	v.t.Helper()
-	nodetest.Await(v.t, "blocks of chain "+chainID+" at the visitor", func() bool {
+	testenv.Await(v.t, "blocks of chain "+chainID+" at the visitor", func() bool {
 		var s client.Status
 		out, err := v.command("lp2pnode status --json").Output()
 		if err != nil || json.Unmarshal(out, &s) != nil {
@@ -83,14 +83,14 @@ func checkVisitors(t *testing.T, c *cluster) {
 
 	tried := newVisitor(t)
 	stop = tried.start("lp2pnode --mine=false" + tried.ports)
-	nodetest.Await(t, "the trial", func() bool {
+	testenv.Await(t, "the trial", func() bool {
 		out, _ := tried.command("lp2pnode status").Output() // The node may not answer yet.
 		return regexp.MustCompile(`(?m)^chain +lan$`).Match(out)
 	})
 	stop()
 	stop = tried.start("lp2pnode --bootstrap " + minersAddress + tried.ports)
 	var printed []byte
-	nodetest.Await(t, "the command that joins the miners", func() bool {
+	testenv.Await(t, "the command that joins the miners", func() bool {
 		out, _ := tried.command("lp2pnode peers").Output() // The node may not answer yet.
 		printed = regexp.MustCompile(`lp2pnode join .*`).Find(out)
 		return printed != nil

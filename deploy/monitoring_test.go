@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 const (
@@ -122,7 +122,7 @@ func TestMonitoringShowsEveryPanel(t *testing.T) {
 	prometheus := scrapeWith(t, localCluster(t, 3))
 	for _, p := range dashboard(t) {
 		for _, target := range p.Targets {
-			nodetest.Await(t, p.Title+": "+target.Expr, func() bool { return hasData(t, prometheus, target.Expr) })
+			testenv.Await(t, p.Title+": "+target.Expr, func() bool { return hasData(t, prometheus, target.Expr) })
 		}
 	}
 	var rules struct {
@@ -172,7 +172,7 @@ func checkScrapes(t *testing.T, c *cluster) {
 
 	want := len(c.containers(t)) + len(c.containers(t, "node"))
 	var up []string
-	nodetest.Await(t, "a scrape of each node", func() bool {
+	testenv.Await(t, "a scrape of each node", func() bool {
 		var targets struct {
 			Data struct {
 				ActiveTargets []struct{ ScrapeURL, Health, LastError string }
@@ -271,17 +271,35 @@ func scrapeWith(t *testing.T, targets []string) string {
 // APIs. The first one is the chain's validator.
 func localCluster(t *testing.T, count int) []string {
 	t.Helper()
-	program, genesis, dir := nodetest.Build(t), filepath.Join(t.TempDir(), "genesis.json"), t.TempDir()
+	program := filepath.Join(t.TempDir(), "lp2pnode")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", program, "../cmd/lp2pnode").CombinedOutput(); err != nil {
+		t.Fatalf("build lp2pnode: %v\n%s", err, out)
+	}
+	genesis := filepath.Join(t.TempDir(), "genesis.json")
+	dir := t.TempDir()
 	if out, err := exec.CommandContext(t.Context(), program, "genesis", "new", genesis, "--chain-id", "monitored", "--interval", "2s", "--difficulty", "40000", "--validator", dir).CombinedOutput(); err != nil {
 		t.Fatalf("genesis: %v: %s", err, out)
 	}
-	args := []string{"--genesis", genesis, "--max-hashrate", "20000"}
-	first := &nodetest.Process{Program: []string{program}, Args: args, Dir: dir}
-	first.Start(t)
-	apis := []string{strings.TrimPrefix(first.API.URL(), "http://")}
-	args = append(slices.Clone(args), "--bootstrap", first.Addr())
-	for range count - 1 {
-		apis = append(apis, strings.TrimPrefix(nodetest.StartProcess(t, program, args...).API.URL(), "http://"))
+	// With a data home of its own, the user's machine does not remember these nodes.
+	line := []string{
+		"XDG_DATA_HOME=" + t.TempDir(), program, "--genesis", genesis, "--max-hashrate", "20000",
+		"--mdns=false", "--listen", "/ip4/127.0.0.1/tcp/0",
+	}
+	var apis []string
+	for i := range count {
+		api := freeAddress(t)
+		spawn(t, "env", slices.Concat(line, []string{"--data-dir", dir, "--api", api})...)
+		awaitHTTP(t, "http://"+api+"/v1/status")
+		var status struct{ Addresses []string }
+		testenv.Await(t, "the address of a new node", func() bool {
+			ask(t, "http://"+api+"/v1/status", &status)
+			return len(status.Addresses) > 0
+		})
+		if i == 0 {
+			line = append(line, "--bootstrap", status.Addresses[0])
+		}
+		apis = append(apis, api)
+		dir = t.TempDir()
 	}
 	return apis
 }
@@ -322,7 +340,7 @@ func freeAddress(t *testing.T) string {
 // awaitHTTP waits until a URL answers with status 200.
 func awaitHTTP(t *testing.T, url string) {
 	t.Helper()
-	nodetest.Await(t, url, func() bool {
+	testenv.Await(t, url, func() bool {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		if err != nil {
 			t.Fatal(err)

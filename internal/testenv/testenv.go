@@ -1,4 +1,4 @@
-// Package testenv keeps the settings of whoever runs the tests away from the tests.
+// Package testenv keeps the settings of whoever runs the tests away from the tests, and waits for their conditions.
 package testenv
 
 import (

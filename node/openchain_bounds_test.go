@@ -1,4 +1,4 @@
-package openchain_test
+package node_test
 
 import (
 	"errors"
@@ -113,8 +113,8 @@ func TestDifficultyWithinTheBoundsSoonFitsANewcomer(t *testing.T) {
 }
 
 func TestLargeGenesisFileIsReadOnlyIfTheUserHasOne(t *testing.T) {
-	large := start(t, "large", func(cfg *node.Config) { cfg.Params.Allocations = addresses(3000) })
-	small := start(t, "small", unchanged)
+	large := startOpenChain(t, "large", func(cfg *node.Config) { cfg.Params.Allocations = addresses(3000) })
+	small := startOpenChain(t, "small", unchanged)
 	entries, err := bootstrap.ParseEntries([]string{large.Addrs()[0], small.Addrs()[0]})
 	if err != nil {
 		t.Fatal(err)

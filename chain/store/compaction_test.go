@@ -1,4 +1,4 @@
-package pebbledb
+package store
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
 // slowCompactions is a disk on which each table of a compaction takes an hour.
@@ -28,7 +30,7 @@ func (s slowCompactions) Create(path string, category vfs.DiskWriteCategory) (vf
 func TestOpenLeavesADueCompactionToTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := slowCompactions{vfs.NewMem(), new(atomic.Int32)}
-		db, err := Open(disk, "/db", Options{Create: true, Tune: func(o *pebble.Options) { o.DisableAutomaticCompactions = true }})
+		db, err := pebbledb.Open(disk, "/db", pebbledb.Options{Create: true, Tune: func(o *pebble.Options) { o.DisableAutomaticCompactions = true }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +41,7 @@ func TestOpenLeavesADueCompactionToTheBackground(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		db, err = Open(disk, "/db", Options{})
+		db, err = pebbledb.Open(disk, "/db", pebbledb.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package endingtest
+package node_test
 
 import (
 	"bytes"
@@ -10,17 +10,18 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/ending/endingtest"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 func TestSoleValidatorEndsItsLedger(t *testing.T) {
-	cfg := Config()
+	cfg := endingtest.Config()
 	cfg.DataDir = t.TempDir()
 	n := nodetest.Start(t, cfg)
-	last := End(t, n.Node)
+	last := endingtest.End(t, n.Node)
 
-	record := n.Rules().Sign(chain.Transaction{From: addressOf(Key), Nonce: 1, Data: "too late"}, Key.Seed())
+	record := n.Rules().Sign(chain.Transaction{From: chain.AddressOf(endingtest.Key[32:]), Nonce: 1, Data: "too late"}, endingtest.Key.Seed())
 	if err := n.SubmitTransaction(t.Context(), record); !errors.Is(err, ending.ErrEnded) {
 		t.Errorf("want a refusal because of the end, got %v", err)
 	}
@@ -32,13 +33,13 @@ func TestSoleValidatorEndsItsLedger(t *testing.T) {
 
 // The export of a permissioned ledger has no member list, without which a node does not start otherwise.
 func TestExportOfAPermissionedLedgerStartsUnderAnotherKey(t *testing.T) {
-	cfg := Config()
+	cfg := endingtest.Config()
 	cfg.Params.Reward = 0
 	cfg.Params.Organisations = map[string]chain.Address{"north": chain.AddressOf(bytes.Repeat([]byte{7}, 32))}
 	cfg.Params.Allocations = map[chain.Address]uint64{defaults.ClosedMark: 1}
 	cfg.MembersOnly = true
 	n := nodetest.Start(t, cfg)
-	last := End(t, n.Node)
+	last := endingtest.End(t, n.Node)
 	var blocks, finality bytes.Buffer
 	if err := n.Export(t.Context(), &blocks, &finality, nil); err != nil {
 		t.Fatal(err)
@@ -72,10 +73,10 @@ func TestExportOfAPermissionedLedgerStartsUnderAnotherKey(t *testing.T) {
 }
 
 func TestArchiveIsReadyOnAFullDisk(t *testing.T) {
-	cfg := Config()
+	cfg := endingtest.Config()
 	cfg.DataDir = t.TempDir()
 	n := nodetest.Start(t, cfg)
-	End(t, n.Node)
+	endingtest.End(t, n.Node)
 	n.Stop()
 
 	cfg.MinFree = 1 << 60

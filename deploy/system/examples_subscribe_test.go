@@ -1,8 +1,10 @@
-package main
+package system_test
 
 import (
 	"bufio"
-	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,12 +15,25 @@ import (
 
 func TestPrintsSmallAndLargeBlocksWhole(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "subscribe.exe")
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "../../examples/subscribe")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	cfg := nodetest.Config()
 	cfg.Mine, cfg.MineAlone, cfg.MaxHashrate, cfg.Params.MaxDataBytes = true, true, 3000, 30_000
 	n := nodetest.Start(t, cfg)
-	printed, out := io.Pipe()
-	defer printed.Close()
-	go func() { out.CloseWithError(subscribe(t.Context(), n.Addrs()[0], out)) }()
+	subscriber := exec.CommandContext(t.Context(), program, n.Addrs()[0])
+	subscriber.Stderr = os.Stderr
+	printed, err := subscriber.StdoutPipe()
+	if err == nil {
+		err = subscriber.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = subscriber.Wait() }) // The end of the test kills it.
 	lines, rules := bufio.NewReader(printed), n.Ledger().Rules()
 	next := func() *chain.Block {
 		line, err := lines.ReadBytes('\n')

@@ -1,4 +1,4 @@
-package openchain_test
+package node_test
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-func start(t *testing.T, chainID string, change func(*node.Config)) *nodetest.Node {
+func startOpenChain(t *testing.T, chainID string, change func(*node.Config)) *nodetest.Node {
 	cfg := nodetest.Config()
 	cfg.Params.ChainID = chainID
 	change(&cfg)
@@ -27,7 +27,7 @@ func unchanged(*node.Config) {}
 
 func decline(cfg *node.Config) { cfg.ShareGenesis = false }
 
-func fetch(t *testing.T, within time.Duration, addresses ...string) (openchain.Found, error) {
+func fetchGenesis(t *testing.T, within time.Duration, addresses ...string) (openchain.Found, error) {
 	entries, err := bootstrap.ParseEntries(addresses)
 	if err != nil {
 		t.Fatal(err)
@@ -36,11 +36,11 @@ func fetch(t *testing.T, within time.Duration, addresses ...string) (openchain.F
 }
 
 func TestFirstEntryThatHandsOutAChainDecides(t *testing.T) {
-	declining := start(t, "declining", decline)
-	second := start(t, "second", unchanged)
-	third := start(t, "third", unchanged)
+	declining := startOpenChain(t, "declining", decline)
+	second := startOpenChain(t, "second", unchanged)
+	third := startOpenChain(t, "third", unchanged)
 	withoutID, _, _ := strings.Cut(second.Addrs()[0], "/p2p/")
-	found, err := fetch(t, time.Minute, declining.Addrs()[0], withoutID, third.Addrs()[0])
+	found, err := fetchGenesis(t, time.Minute, declining.Addrs()[0], withoutID, third.Addrs()[0])
 	if err != nil || found.Params.ChainID != "second" || found.Peer.ID.String() != second.ID() {
 		t.Errorf("want the chain and the id of the second node, got %+v, %v", found, err)
 	}
@@ -48,28 +48,28 @@ func TestFirstEntryThatHandsOutAChainDecides(t *testing.T) {
 
 func TestOnlyOpenChainsAreHandedOut(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	withToken := start(t, "token", unchanged)
+	withToken := startOpenChain(t, "token", unchanged)
 	api.New(withToken.Node, api.Config{Auth: api.AuthToken})
-	withOrganisations := start(t, "union", func(cfg *node.Config) {
+	withOrganisations := startOpenChain(t, "union", func(cfg *node.Config) {
 		cfg.Params.Validators = chain.Validators{keys.Generate().Address(): 1}
 		cfg.Params.Organisations = map[string]chain.Address{"north": keys.Generate().Address()}
 	})
-	for _, n := range []*nodetest.Node{start(t, "declining", decline), withToken, withOrganisations} {
-		if _, err := fetch(t, time.Minute, n.Addrs()[0]); !errors.Is(err, openchain.ErrDeclined) {
+	for _, n := range []*nodetest.Node{startOpenChain(t, "declining", decline), withToken, withOrganisations} {
+		if _, err := fetchGenesis(t, time.Minute, n.Addrs()[0]); !errors.Is(err, openchain.ErrDeclined) {
 			t.Errorf("chain %s: want a refusal, got %v", n.Rules().Params.ChainID, err)
 		}
 	}
-	group := start(t, "group", func(cfg *node.Config) { cfg.MembersOnly = true })
-	if found, err := fetch(t, time.Second, group.Addrs()[0]); err == nil {
+	group := startOpenChain(t, "group", func(cfg *node.Config) { cfg.MembersOnly = true })
+	if found, err := fetchGenesis(t, time.Second, group.Addrs()[0]); err == nil {
 		t.Errorf("a permissioned network has handed out %+v", found)
 	}
 }
 
 func TestBootstrapPeerOfAnotherChainIsExplained(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	open := start(t, "open", unchanged)
-	declining := start(t, "declining", decline)
-	n := start(t, "ours", func(cfg *node.Config) { cfg.Bootstrap = []string{open.Addrs()[0], declining.Addrs()[0]} })
+	open := startOpenChain(t, "open", unchanged)
+	declining := startOpenChain(t, "declining", decline)
+	n := startOpenChain(t, "ours", func(cfg *node.Config) { cfg.Bootstrap = []string{open.Addrs()[0], declining.Addrs()[0]} })
 	for peer, fix := range map[*nodetest.Node]string{open: "run: lp2pnode join " + open.Addrs()[0], declining: openchain.InvitationAdvice} {
 		nodetest.Await(t, "both genesis hashes, and the advice "+fix, func() bool {
 			for _, m := range n.MissingPeers() {

@@ -1,4 +1,4 @@
-package trial_test
+package node_test
 
 import (
 	"errors"
@@ -19,53 +19,45 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-const dir = "/data"
+const trialDir = "/data"
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// config returns the settings for a chain that is quick to mine.
-func config(disk vfs.FS, chainID string) node.Config {
+func chainConfig(disk vfs.FS, chainID string) node.Config {
 	cfg := nodetest.Config()
 	cfg.Params.ChainID = chainID
 	cfg.Params.Timestamp = 1
 	cfg.Params.InitialDifficulty = 1
 	cfg.FS = disk
-	cfg.DataDir = dir
+	cfg.DataDir = trialDir
 	return cfg
 }
 
 func rulesOf(t *testing.T, chainID string) *chain.Rules {
-	rules, err := chain.NewRules(config(nil, chainID).Params)
-	must(t, err)
+	rules, err := chain.NewRules(chainConfig(nil, chainID).Params)
+	succeed(t, err)
 	return rules
 }
 
 func replacement(t *testing.T, disk vfs.FS) trial.Replacement {
-	return trial.Replacement{FS: disk, Dir: dir, Next: rulesOf(t, "next").Genesis().Hash}
+	return trial.Replacement{FS: disk, Dir: trialDir, Next: rulesOf(t, "next").Genesis().Hash}
 }
 
-// prepare writes a marked trial, on whose node it calls the steps. It returns the node's ID.
-func prepare(t *testing.T, cfg node.Config, steps ...func(*testing.T, *node.Node)) string {
-	must(t, trial.Mark(cfg.FS, dir))
+// prepareTrial writes a marked trial, on whose node it calls the steps. It returns the node's ID.
+func prepareTrial(t *testing.T, cfg node.Config, steps ...func(*testing.T, *node.Node)) string {
+	succeed(t, trial.Mark(cfg.FS, trialDir))
 	n := nodetest.Open(t, cfg)
 	for _, step := range steps {
 		step(t, n)
 	}
-	must(t, n.Close())
+	succeed(t, n.Close())
 	return n.ID()
 }
 
 func mine(t *testing.T, n *node.Node) {
 	block, _, err := n.Ledger().Template(chain.Address(n.ID()), "")
-	must(t, err)
+	succeed(t, err)
 	block.Hash = block.ComputeHash()
 	_, err = n.Ledger().AddBlocks(chain.Source{Origin: chain.FromMiner}, chain.NewBlock(block.Header, block.Transactions))
-	must(t, err)
+	succeed(t, err)
 }
 
 func newRecord(n *node.Node) *chain.Transaction {
@@ -73,11 +65,11 @@ func newRecord(n *node.Node) *chain.Transaction {
 	return n.Rules().Sign(chain.Transaction{From: key.Address(), Data: "minutes"}, key.Private().Seed())
 }
 
-func record(t *testing.T, n *node.Node) { must(t, n.SubmitTransaction(t.Context(), newRecord(n))) }
+func record(t *testing.T, n *node.Node) { succeed(t, n.SubmitTransaction(t.Context(), newRecord(n))) }
 
 // onTrial returns the settings for the real built-in chain.
 func onTrial(disk vfs.FS) node.Config {
-	cfg := config(disk, "")
+	cfg := chainConfig(disk, "")
 	cfg.Params = node.LANParams()
 	return cfg
 }
@@ -86,32 +78,32 @@ func heightIn(t *testing.T, disk vfs.FS, path string) uint64 {
 	if exists, _ := store.Exists(path, disk); !exists {
 		return 0
 	}
-	cfg := config(disk, "trial")
+	cfg := chainConfig(disk, "trial")
 	cfg.DataDir = path
 	d, err := node.OpenDirectory(cfg, node.ReadOnly)
-	must(t, err)
+	succeed(t, err)
 	defer d.Close()
 	return d.Ledger().Tip().Tip.Height
 }
 
 func TestTrialThatIsWantedIsKept(t *testing.T) {
 	for name, row := range map[string]struct {
-		prepare func(*testing.T, node.Config)
-		reason  string
+		prepareTrial func(*testing.T, node.Config)
+		reason       string
 	}{
-		"own record": {func(t *testing.T, cfg node.Config) { prepare(t, onTrial(cfg.FS), record) }, "used"},
+		"own record": {func(t *testing.T, cfg node.Config) { prepareTrial(t, onTrial(cfg.FS), record) }, "used"},
 		"members": {func(t *testing.T, cfg node.Config) {
 			cfg.MembersOnly = true
-			prepare(t, cfg)
+			prepareTrial(t, cfg)
 		}, "a member list"},
 		"unmarked": {func(t *testing.T, cfg node.Config) {
-			prepare(t, cfg)
-			must(t, trial.Unmark(cfg.FS, dir))
+			prepareTrial(t, cfg)
+			succeed(t, trial.Unmark(cfg.FS, trialDir))
 		}, "was chosen"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewMem()
-			row.prepare(t, config(disk, "trial"))
+			row.prepareTrial(t, chainConfig(disk, "trial"))
 			before := disk.String()
 			_, err := replacement(t, disk).SetAside()
 			if !errors.Is(err, trial.ErrKept) || !strings.Contains(err.Error(), row.reason) {
@@ -126,8 +118,8 @@ func TestTrialThatIsWantedIsKept(t *testing.T) {
 
 func TestTrialOfARunningNodeIsKept(t *testing.T) {
 	disk := vfs.NewMem()
-	must(t, trial.Mark(disk, dir))
-	nodetest.Open(t, config(disk, "trial"))
+	succeed(t, trial.Mark(disk, trialDir))
+	nodetest.Open(t, chainConfig(disk, "trial"))
 	if _, err := replacement(t, disk).SetAside(); !errors.As(err, new(*store.LockedError)) {
 		t.Errorf("want an error for a directory in use, got %v", err)
 	}
@@ -135,14 +127,14 @@ func TestTrialOfARunningNodeIsKept(t *testing.T) {
 
 func TestRestoredMemberListOfTheNextChainIsNoObstacle(t *testing.T) {
 	disk := vfs.NewMem()
-	prepare(t, config(disk, "trial"))
-	owner := config(vfs.NewMem(), "next")
+	prepareTrial(t, chainConfig(disk, "trial"))
+	owner := chainConfig(vfs.NewMem(), "next")
 	owner.MembersOnly = true
 	list := nodetest.Open(t, owner).Admission().Members().Document().Line()
-	must(t, datadir.Replace(disk, dir+"/members.json", list))
+	succeed(t, datadir.Replace(disk, trialDir+"/members.json", list))
 	aside, err := replacement(t, disk).SetAside()
-	must(t, err)
-	if names, _ := disk.List(dir); aside != dir+"/trial.old" || !slices.Contains(names, "members.json") {
+	succeed(t, err)
+	if names, _ := disk.List(trialDir); aside != trialDir+"/trial.old" || !slices.Contains(names, "members.json") {
 		t.Errorf("want the list kept and the trial set aside, got %q and %q", aside, names)
 	}
 }
@@ -150,8 +142,8 @@ func TestRestoredMemberListOfTheNextChainIsNoObstacle(t *testing.T) {
 // TestReplacementSurvivesACrashAtEachStep ends the process, and cuts the power, before each operation on the disk.
 func TestReplacementSurvivesACrashAtEachStep(t *testing.T) {
 	disk := vfs.NewCrashableMem()
-	id := prepare(t, config(disk, "trial"), mine, mine)
-	must(t, datadir.Replace(disk, dir+"/max-hashrate.txt", []byte("5\n")))
+	id := prepareTrial(t, chainConfig(disk, "trial"), mine, mine)
+	succeed(t, datadir.Replace(disk, trialDir+"/max-hashrate.txt", []byte("5\n")))
 	var crashes []*vfs.MemFS
 	var last string
 	keep := func(clone *vfs.MemFS) {
@@ -164,29 +156,29 @@ func TestReplacementSurvivesACrashAtEachStep(t *testing.T) {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 			keep(disk.CrashClone(vfs.CrashCloneCfg{}))
 			everything := vfs.NewMem()
-			_, err := vfs.Clone(disk, everything, dir, dir)
-			must(t, err)
+			_, err := vfs.Clone(disk, everything, trialDir, trialDir)
+			succeed(t, err)
 			keep(everything)
 		}
 		return nil
 	}
 	aside, err := replacement(t, errorfs.Wrap(disk, errorfs.InjectorFunc(crash))).SetAside()
-	if err != nil || aside != dir+"/trial.old" || len(crashes) < 8 {
+	if err != nil || aside != trialDir+"/trial.old" || len(crashes) < 8 {
 		t.Fatalf("got %q, %v and %d crashes", aside, err, len(crashes))
 	}
 	for i, disk := range append(crashes, disk) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			if _, err := node.ReadGenesis(disk, dir); err == nil { // the next start finds the trial again
+			if _, err := node.ReadGenesis(disk, trialDir); err == nil { // the next start finds the trial again
 				_, err := replacement(t, disk).SetAside()
-				must(t, err)
+				succeed(t, err)
 			}
-			if n := nodetest.Open(t, config(disk, "next")); n.ID() != id {
+			if n := nodetest.Open(t, chainConfig(disk, "next")); n.ID() != id {
 				t.Errorf("the node's key has changed from %s to %s", id, n.ID())
 			}
 			if height := max(heightIn(t, disk, aside), heightIn(t, disk, aside+"-2")); height != 2 {
 				t.Errorf("want two blocks set aside, got %d in\n%s", height, disk)
 			}
-			if _, err := disk.Stat(dir + "/max-hashrate.txt"); err == nil {
+			if _, err := disk.Stat(trialDir + "/max-hashrate.txt"); err == nil {
 				t.Error("the next chain has inherited the limit of the trial's miner")
 			}
 		})
@@ -195,7 +187,7 @@ func TestReplacementSurvivesACrashAtEachStep(t *testing.T) {
 
 func TestNothingFromAPeerEndsTheMark(t *testing.T) {
 	disk := vfs.NewMem()
-	must(t, trial.Mark(disk, dir))
+	succeed(t, trial.Mark(disk, trialDir))
 	peer := nodetest.Start(t, onTrial(vfs.NewMem()))
 	record(t, peer.Node)
 	cfg := onTrial(disk)
@@ -204,20 +196,20 @@ func TestNothingFromAPeerEndsTheMark(t *testing.T) {
 	nodetest.Await(t, "the peer's record", func() bool { return n.Ledger().Pool().Len() == 1 })
 	n.Stop()
 	_, err := replacement(t, disk).SetAside()
-	must(t, err)
+	succeed(t, err)
 }
 
 func TestOnlyAnAcceptedTransactionEndsTheMark(t *testing.T) {
 	disk := vfs.NewMem()
-	must(t, trial.Mark(disk, dir))
+	succeed(t, trial.Mark(disk, trialDir))
 	n := nodetest.Open(t, onTrial(disk))
 	key := keys.Generate()
 	unfunded := n.Rules().Sign(chain.Transaction{From: key.Address(), To: keys.Generate().Address(), Amount: 1}, key.Private().Seed())
-	if err := n.SubmitTransaction(t.Context(), unfunded); err == nil || !trial.IsMarked(disk, dir) {
+	if err := n.SubmitTransaction(t.Context(), unfunded); err == nil || !trial.IsMarked(disk, trialDir) {
 		t.Fatalf("want a refusal that leaves the mark, got %v", err)
 	}
-	must(t, n.SubmitTransactions(t.Context(), unfunded, newRecord(n))[1])
-	if trial.IsMarked(disk, dir) {
+	succeed(t, n.SubmitTransactions(t.Context(), unfunded, newRecord(n))[1])
+	if trial.IsMarked(disk, trialDir) {
 		t.Error("the node has answered before it removed the mark")
 	}
 }
@@ -225,10 +217,10 @@ func TestOnlyAnAcceptedTransactionEndsTheMark(t *testing.T) {
 // An earlier release accepts a record without removing the mark.
 func TestRecordOnAMarkedTrialMovesAsideWithItsBlock(t *testing.T) {
 	disk := vfs.NewMem()
-	prepare(t, config(disk, "trial"), record, mine)
-	must(t, trial.Mark(disk, dir))
+	prepareTrial(t, chainConfig(disk, "trial"), record, mine)
+	succeed(t, trial.Mark(disk, trialDir))
 	aside, err := replacement(t, disk).SetAside()
-	must(t, err)
+	succeed(t, err)
 	if height := heightIn(t, disk, aside); height != 1 {
 		t.Errorf("want one block set aside, got %d", height)
 	}
