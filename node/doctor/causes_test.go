@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -128,5 +129,16 @@ func TestPeopleGetOneLineForEachCauseAndProgramsEveryCheck(t *testing.T) {
 				t.Errorf("the exit status differs between %+v and %+v", all, forPeople)
 			}
 		})
+	}
+}
+
+func TestOnlyProgramsGetAVoteToEndTheLedgerAgain(t *testing.T) {
+	vote := client.Vote{Kind: ballot.KindEnd, Waiting: true, Validator: west, Power: 9}
+	for byCause, want := range map[bool]int{true: 0, false: 1} {
+		c := checker{status: &client.Status{Votes: []client.Vote{vote}}, votesToEnd: []chain.Ballot{{Validator: west, Power: 9}}}
+		wiring.Of(&c.cfg).ByCause = byCause
+		if got := c.checkVotes(t.Context()); len(got) != want {
+			t.Errorf("by cause %t: want %d results, got %+v", byCause, want, got)
+		}
 	}
 }

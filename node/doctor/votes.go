@@ -8,6 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // oldVoteTime is how long a vote may be open before its voter has probably forgotten it.
@@ -22,9 +23,11 @@ func (c *checker) checkVotes(context.Context) (results []Result) {
 	for _, vote := range ballot.InStatus(c.status) {
 		switch {
 		case vote.Waiting:
-			r := ok("%s; %s", vote.Detail, vote.Fix)
-			r.Repeated = slices.ContainsFunc(c.votesToEnd, func(b chain.Ballot) bool { return isOn(vote, b) })
-			results = append(results, r)
+			isRepeated := slices.ContainsFunc(c.votesToEnd, func(b chain.Ballot) bool { return isOn(vote, b) })
+			if isRepeated && wiring.Of(&c.cfg).ByCause {
+				continue
+			}
+			results = append(results, ok("%s; %s", vote.Detail, vote.Fix))
 		case vote.Kind != ballot.KindEnd:
 			results = append(results, ok("%s", vote.Detail))
 		case vote.DecidedAt > 0: // checkVotesToEnd has the open ones.
