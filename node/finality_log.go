@@ -58,11 +58,21 @@ func (l *finalityLog) update(f *health.Facts, awaited []string) {
 	if f.Has(condition.NotSynced) || f.Finality.Silent != "" {
 		return // these have messages of their own
 	}
-	if len(awaited) > 0 {
+	var connected, away []health.Validator // They are missing for different causes.
+	for _, v := range f.Finality.Validators {
+		if v.Connected || v.Address == f.Self {
+			connected = append(connected, v)
+		} else if !slices.Contains(awaited, v.Name) {
+			away = append(away, v)
+		}
+	}
+	l.reportMissing(away)
+	l.reportBack(f.Finality.Validators)
+	if len(awaited) > 0 { // The connected validators may have no quorum in which to vote yet.
 		l.reportAwaited(awaited)
 		return
 	}
-	l.reportMissing(f.Finality.Validators)
+	l.reportMissing(connected)
 	check := health.CheckFinality(f)
 	if !check.OK && !l.stopped {
 		l.log.Warn("blocks cannot become final", "reason", check.Detail, "hint", check.Fix)
@@ -79,24 +89,30 @@ func (l *finalityLog) reportAwaited(founders []string) {
 	l.awaited = len(founders)
 }
 
-// reportMissing logs one line for the validators that have gone missing, and one for those that are back.
+// reportMissing logs one line for the validators that have gone missing.
 func (l *finalityLog) reportMissing(validators []health.Validator) {
-	var gone, back []problems.Subject
+	var gone []problems.Subject
 	var reason string // of the first
 	for _, v := range validators {
-		subject := problems.Subject{ID: string(v.Address), Name: v.Name}
-		switch missing := v.Missing != ""; {
-		case missing && !l.missing[v.Address]:
-			gone = append(gone, subject)
+		if v.Missing != "" && !l.missing[v.Address] {
+			gone = append(gone, problems.Subject{ID: string(v.Address), Name: v.Name})
 			reason = cmp.Or(reason, v.Missing)
 			l.missing[v.Address] = true
-		case !missing && l.missing[v.Address]:
-			back = append(back, subject)
-			delete(l.missing, v.Address)
 		}
 	}
 	if len(gone) > 0 {
 		l.log.Warn("a validator is missing", append(problems.LogAttrs("validator", gone), "reason", reason, "hint", "tell its operator")...)
+	}
+}
+
+// reportBack logs one line for the validators that are no longer missing.
+func (l *finalityLog) reportBack(validators []health.Validator) {
+	var back []problems.Subject
+	for _, v := range validators {
+		if v.Missing == "" && l.missing[v.Address] {
+			back = append(back, problems.Subject{ID: string(v.Address), Name: v.Name})
+			delete(l.missing, v.Address)
+		}
 	}
 	if len(back) > 0 {
 		l.log.Info("a validator is back", problems.LogAttrs("validator", back)...)

@@ -30,3 +30,24 @@ $`
 		t.Errorf("got\n%s", &out)
 	}
 }
+
+// logOf returns what one update logs about some validators.
+func logOf(awaited []string, validators ...health.Validator) string {
+	var out strings.Builder
+	l := finalityLog{log: slog.New(slog.NewTextHandler(&out, nil)), missing: map[chain.Address]bool{}, failing: map[string]int{}}
+	l.update(&health.Facts{Self: "N", Finality: &health.Finality{Lag: time.Hour, Validators: validators}}, awaited)
+	return out.String()
+}
+
+func TestOneAbsentValidatorDoesNotHideAnother(t *testing.T) {
+	crashed := health.Validator{Address: "E", Name: "east", Power: 1, Missing: "disconnected"}
+	mute := health.Validator{Address: "S", Name: "south", Power: 1, Missing: "silent", Connected: true}
+	late := health.Validator{Address: "W", Name: "west", Power: 1, Missing: "silent"}
+	const aboutEast = "validator=E names=east reason=disconnected"
+	if got := logOf([]string{"west"}, crashed, mute, late); !strings.Contains(got, aboutEast) || strings.Count(got, "WARN") != 1 {
+		t.Errorf("want a warning about east alone while west is awaited, got\n%s", got)
+	}
+	if got := logOf(nil, crashed, mute); !strings.Contains(got, aboutEast) || !strings.Contains(got, "validator=S names=south reason=silent") {
+		t.Errorf("want a warning for each cause, got\n%s", got)
+	}
+}
