@@ -51,3 +51,13 @@ func TestOneAbsentValidatorDoesNotHideAnother(t *testing.T) {
 		t.Errorf("want a warning for each cause, got\n%s", got)
 	}
 }
+
+func TestLogTellsValidatorsOfOneNameApart(t *testing.T) {
+	got := logOf(nil,
+		health.Validator{Address: "E", Name: "debian", Power: 1, Missing: "silent"},
+		health.Validator{Address: "N", Name: "north", Power: 1},
+		health.Validator{Address: "W", Name: "debian", Power: 1, Missing: "silent"})
+	if strings.Contains(got, "debian") || !strings.Contains(got, "validator=E also=W") || !strings.Contains(got, "do not vote: E, W") {
+		t.Errorf("want addresses in place of the name, got\n%s", got)
+	}
+}

@@ -22,7 +22,7 @@ type Subject struct {
 }
 
 // LogAttrs returns the attributes of one line about one or more subjects. The attribute key has the ID of the first,
-// and "also" has those of the others. If all have names, "names" lists them.
+// and "also" has those of the others. If each has a name of its own, "names" lists them.
 func LogAttrs(key string, subjects []Subject) (attrs []any) {
 	var ids, names []string
 	for _, s := range subjects {
@@ -33,7 +33,8 @@ func LogAttrs(key string, subjects []Subject) (attrs []any) {
 	if len(ids) > 1 {
 		attrs = append(attrs, "also", strings.Join(ids[1:], ","))
 	}
-	if !slices.Contains(names, "") {
+	areDistinct := len(slices.Compact(slices.Sorted(slices.Values(names)))) == len(names)
+	if areDistinct && !slices.Contains(names, "") {
 		attrs = append(attrs, "names", Names(names))
 	}
 	return attrs

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,7 +90,7 @@ func withClocks(f *Facts, check Check) Check {
 	isWrong := func(v Validator) bool { return v.Ahead.Abs() > tolerance }
 	var causes []string
 	for _, v := range f.Finality.those(isWrong) {
-		causes = append(causes, fmt.Sprintf("the clock of validator %s differs from this one by %s", v.label(), v.Ahead.Abs().Round(time.Second)))
+		causes = append(causes, fmt.Sprintf("the clock of validator %s differs from this one by %s", f.Finality.label(v), v.Ahead.Abs().Round(time.Second)))
 	}
 	if causes == nil {
 		return check
@@ -107,8 +106,14 @@ func withClocks(f *Facts, check Check) Check {
 	return check
 }
 
-// label returns the name of a validator, or its address if it has none.
-func (v Validator) label() string { return cmp.Or(v.Name, string(v.Address)) }
+// label returns the name of a validator, or its address if it has no name of its own.
+func (s *Finality) label(v Validator) string {
+	namesakes := s.those(func(other Validator) bool { return other.Name == v.Name })
+	if v.Name == "" || len(namesakes) > 1 {
+		return string(v.Address)
+	}
+	return v.Name
+}
 
 func isPresent(v Validator) bool { return v.Missing == "" }
 
@@ -145,7 +150,7 @@ func (s *Finality) hasQuorum(match func(Validator) bool) bool {
 func (s *Finality) describeMissing() string {
 	var missing []string
 	for _, v := range s.those(func(v Validator) bool { return !isPresent(v) }) {
-		missing = append(missing, v.label())
+		missing = append(missing, s.label(v))
 	}
 	if len(missing) == 0 {
 		return "no validator is known to be missing, but too few vote for one block"
