@@ -52,11 +52,11 @@ func (a *Admission) openMembers(firstRun bool) error {
 		return config.SaveState(state.Line())
 	case doc != nil || !closed:
 	case len(cfg.bootstrap) > 0:
-		log := n.log.Info // The list usually arrives at once, and the connector warns of a peer that refuses this node.
+		log := n.log.Info // The list usually arrives at once, and otherwise the connector or watchMemberList warns.
 		if cfg.isDryRun() {
 			log = n.log.Warn // which doctor shows
 		}
-		log("waiting for the member list of a bootstrap peer; until then, this node admits no other peer",
+		log(waitingForMemberList,
 			"fix", "if this node is neither a member nor a validator, ask the owner of the network to run lp2pnode member add "+
 				string(n.key.address)+"; to make a new network, start once without --bootstrap")
 	case n.hasEnded() && (wasMember || !cfg.MembersOnly): // An export has no member list, and an archive needs no peers.

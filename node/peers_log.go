@@ -2,6 +2,8 @@ package node
 
 import (
 	"cmp"
+	"context"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -68,4 +70,34 @@ func (n *Node) agentOf(id peer.ID) (agent string, hasMet bool) {
 		}
 	}
 	return "", false
+}
+
+const waitingForMemberList = "waiting for the member list of a bootstrap peer; until then, this node admits no other peer"
+
+// memberListGrace is how long the connected peers may take to send the member list before the log warns.
+const memberListGrace = 30 * time.Second
+
+// isMemberListDue reports whether the node has peers that should have sent it the member list. After a ceremony, the
+// list may have to come from a founder that has not started yet.
+func (n *Node) isMemberListDue() bool {
+	return n.admission.members.Waiting() && len(n.net.Handshaked()) > 0 && len(n.awaitedFounders()) == 0
+}
+
+// watchMemberList warns if the member list is due at two checks in a row. It returns then, or when ctx ends.
+func watchMemberList(ctx context.Context, log *slog.Logger, isDue func() bool) {
+	wasDue := false
+	for tick := time.Tick(memberListGrace); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		isDueNow := isDue()
+		if wasDue && isDueNow {
+			log.Warn(waitingForMemberList, "fix", "no connected peer has sent the list, so give the address of a member with --bootstrap; "+
+				"if the network has no owner yet, start one node once without --bootstrap")
+			return
+		}
+		wasDue = isDueNow
+	}
 }
