@@ -44,6 +44,9 @@ Each organisation gets a validator, an administration key named admin, and a wri
 default. The others must be able to reach this machine at a public address, on the same local
 network, or at the address given with --announce.
 
+If the default data directory has the built-in chain, the ledger gets a directory beside it. On a
+terminal, the first such ledger becomes your default, which lp2pnode chain use changes.
+
 The ledger adopts rules 2, which give quicker receipts, as soon as all its nodes run. It keeps rules 1
 if one founder passes --rules 1 or runs a release that does not know rules 2.
 
