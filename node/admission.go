@@ -37,6 +37,7 @@ type Admission struct {
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
+	isRemoved    atomic.Bool // the log has said that the node's organisation was removed, and that still holds
 	trustReached atomic.Bool // Config.Trust is final here
 	otherOwners  *sync.Map   // has the ids of the configured peers whose last list was that of an unknown owner
 }

@@ -28,6 +28,9 @@ func (n *Node) startMembership(ctx context.Context, g *errgroup.Group) {
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
 	g.Go(func() error { n.admission.runDepartures(ctx); return nil })
 	g.Go(func() error { return n.addFirstWriter(ctx) })
+	if n.cfg.Params.Organisations != nil {
+		g.Go(func() error { n.watchRemoval(ctx); return nil })
+	}
 	if n.admission.members.Waiting() {
 		g.Go(func() error { watchMemberList(ctx, n.log, n.isMemberListDue); return nil })
 	}

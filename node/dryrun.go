@@ -11,13 +11,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 
 // DryRun does what Open does, on a disk that discards all writes, and closes the node again. It returns
 // a failed check for each cause for which Open would fail, or that needs an operator. Their names are
-// "settings", "store", "files" and those of Warnings. Each warning that Open would log is a passed check "log".
+// "settings", "store", "files", "members" and those of Warnings. Each warning that Open would log is a passed check "log".
 func DryRun(cfg Config) (checks []Check) {
 	log := &warningLog{}
 	cfg.Logger = slog.New(log)
@@ -48,6 +49,10 @@ func DryRun(cfg Config) (checks []Check) {
 	}
 	if c := checkVoteFile(n); !c.OK {
 		checks = append(checks, c)
+	}
+	if why := n.whyRemoved(); why != "" {
+		const fix = "leave this node stopped if its organisation has left; its chain and its receipts remain valid"
+		checks = append(checks, Check{Name: "members", Code: problems.Removed, Detail: why, Fix: fix})
 	}
 	return append(append(checks, n.Warnings()...), log.taken()...)
 }

@@ -34,7 +34,9 @@ func (n *Node) watchFinality(ctx context.Context) {
 			if n.hasEnded() {
 				return
 			}
-			l.update(n.allFacts(), n.awaitedFounders())
+			if !n.admission.isRemoved.Load() { // A removed node would blame the validators that have disconnected it.
+				l.update(n.allFacts(), n.awaitedFounders())
+			}
 		}
 	}
 }
@@ -89,10 +91,11 @@ func (l *finalityLog) reportAwaited(founders []string) {
 	l.awaited = len(founders)
 }
 
-// reportMissing logs one line for the validators that have gone missing.
+// reportMissing logs one line for the validators that have gone missing. It sorts its argument by name.
 func (l *finalityLog) reportMissing(validators []health.Validator) {
 	var gone []problems.Subject
 	var reason string // of the first
+	slices.SortStableFunc(validators, func(a, b health.Validator) int { return cmp.Compare(a.Name, b.Name) })
 	for _, v := range validators {
 		if v.Missing != "" && !l.missing[v.Address] {
 			gone = append(gone, problems.Subject{ID: string(v.Address), Name: v.Name})
@@ -100,8 +103,13 @@ func (l *finalityLog) reportMissing(validators []health.Validator) {
 			l.missing[v.Address] = true
 		}
 	}
+	hint := "tell its operator"
+	if len(gone) > 1 {
+		reason = "the first of them: " + reason
+		hint = "tell their operators"
+	}
 	if len(gone) > 0 {
-		l.log.Warn("a validator is missing", append(problems.LogAttrs("validator", gone), "reason", reason, "hint", "tell its operator")...)
+		l.log.Warn("a validator is missing", append(problems.LogAttrs("validator", gone), "reason", reason, "hint", hint)...)
 	}
 }
 

@@ -117,6 +117,8 @@ func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 type start struct {
 	hasBootstrap bool // the user has configured peers
 	hasSaved     bool // the node has saved peers in an earlier run
+	hasFounders  bool // the configured peers are the other founders, and not those of --bootstrap
+	needsOthers  bool // there are other validators, so --mine-alone would not help
 	usesMDNS     bool
 	uptime       time.Duration
 }
@@ -129,16 +131,23 @@ func (n *Node) whyStarting() string {
 	return start{
 		hasBootstrap: n.connector.HasEntries(),
 		hasSaved:     n.connector.HasPeers(),
+		hasFounders:  n.connector.HasEntries() && len(n.cfg.Bootstrap) == 0,
+		needsOthers:  n.hasOtherValidator(),
 		usesMDNS:     n.cfg.MDNS && n.admission.isOpen(),
 		uptime:       time.Since(n.running),
 	}.whyWaiting()
 }
 
 func (s start) whyWaiting() string {
+	awaitsSaved := s.hasSaved && s.uptime < savedPeersWait
 	switch {
+	case s.needsOthers && (s.hasBootstrap || awaitsSaved):
+		return "waiting for a known peer to connect"
+	case s.hasFounders:
+		return "waiting for a known peer to connect (to produce blocks without one, start with --mine-alone)"
 	case s.hasBootstrap:
 		return "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
-	case s.hasSaved && s.uptime < savedPeersWait:
+	case awaitsSaved:
 		return "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
 	case s.uptime < lanSearch && s.usesMDNS:
 		return "looking for peers on the LAN"

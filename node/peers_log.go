@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"strings"
 	"time"
 
@@ -22,10 +23,15 @@ const (
 	restartGrace = health.MissingAfter / 2
 	// ceremonyGrace is for the other founders, whose nodes start only when their operators have compared the hash.
 	ceremonyGrace = 15 * time.Minute
+	// removedGrace never ends, because the log of a removed node has already said why it has no peers.
+	removedGrace = time.Duration(math.MaxInt64)
 )
 
 // gracePeriod implements the wire GracePeriod of bootstrap.Config.
 func (n *Node) gracePeriod(id peer.ID) time.Duration {
+	if n.admission.isRemoved.Load() {
+		return removedGrace
+	}
 	if n.awaitsFounder(id) {
 		return ceremonyGrace
 	}

@@ -175,6 +175,17 @@ var sentences = map[string]struct{ colour, text string }{
 	"looking for peers on the LAN": {"", "looking for peers on the LAN"},
 }
 
+// plurals replace the messages of lines about several peers. The other formats keep one message, which programs match.
+var plurals = map[string]struct {
+	text      string
+	omitsHint bool // the hint adds nothing to the warnings of lost connections and stalled blocks
+}{
+	"a validator is missing":                    {text: "validators are missing", omitsHint: true},
+	"a validator is back":                       {text: "validators are back"},
+	"bootstrap entry not reached, trying again": {text: "bootstrap entries not reached, trying again"},
+	"cannot use a bootstrap peer":               {text: "cannot use bootstrap peers"},
+}
+
 // Handle implements slog.Handler.
 func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	attrs := slices.Clone(h.attrs)
@@ -200,6 +211,12 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 			columns = append(columns, a.Key+" "+text)
 		}
 		values[a.Key] = text
+	}
+	if plural, has := plurals[r.Message]; has && values["also"] != "" {
+		columns[0] = plural.text
+		if plural.omitsHint {
+			hints = ""
+		}
 	}
 	sentence, frequent := sentences[r.Message]
 	if frequent {

@@ -108,8 +108,8 @@ func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
 func TestTerminalLogShowsNamesInPlaceOfAddresses(t *testing.T) {
 	var b strings.Builder
 	log := slog.New(humanHandler{log: &humanLog{out: &b}, level: slog.LevelInfo})
-	log.Warn("a validator is missing", "validator", "A", "also", "B", "names", "east and west", "reason", "it disconnected")
-	if got := b.String(); !strings.HasSuffix(got, "warning: a validator is missing  east and west  it disconnected\n") {
+	log.Warn("a validator is missing", "validator", "A", "also", "B", "names", "east and west", "reason", "silent", "hint", "tell their operators")
+	if got := b.String(); !strings.HasSuffix(got, "warning: validators are missing  east and west  silent\n") {
 		t.Errorf("got %q", got)
 	}
 }

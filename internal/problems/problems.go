@@ -32,3 +32,11 @@ const (
 	OlderList     = "if this node has joined while that peer was away, give the address of another member with --bootstrap"
 	NewInvitation = "ask the owner for a new invitation, which lp2pnode invite prints, stop this node, and pass the invitation to lp2pnode join"
 )
+
+// RemovedFix is the advice for a running node with the code Removed.
+const RemovedFix = "stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid"
+
+// RemovedDetail says that a node's own organisation was removed.
+func RemovedDetail(organisation string) string {
+	return "this node's organisation " + organisation + " was removed by the validators"
+}

@@ -71,7 +71,7 @@ func (c *checker) byCause(results []Result) []Result {
 	effects := filter(results, Result.isSymptom)
 	var causes []Result
 	isExplained := false
-	for _, a := range slices.Concat(c.unreachedPeers(), c.silentValidators()) {
+	for _, a := range slices.Concat(c.unreachedPeers(), c.silentValidators(), c.unconnectedValidators(effects)) {
 		replaced := filter(results, a.covers)
 		if c.status.Peers == 0 || slices.ContainsFunc(a.subjects, c.isValidator) {
 			replaced = append(replaced, effects...)
@@ -140,20 +140,40 @@ func (c *checker) describeUnreached(peers []client.MissingPeer) absence {
 // silentValidators groups the missing validators that unreachedPeers does not account for.
 func (c *checker) silentValidators() []absence {
 	silent := filter(c.validators, func(v client.Validator) bool {
-		isUnreached := slices.ContainsFunc(c.missingPeers(), func(m client.MissingPeer) bool { return m.ID == string(v.Address) })
-		return v.Missing != "" && !isUnreached
+		return v.Missing != "" && !c.isUnreached(v)
 	})
 	if len(silent) == 0 {
 		return nil
 	}
-	var ids, names []string
-	for _, v := range silent {
+	ids, names := c.identify(silent)
+	line := Result{Check: "validators", Found: describe(names, "missing", silent[0].Missing), Fix: missingValidatorFix}
+	return []absence{{line: line, subjects: ids}}
+}
+
+// unconnectedValidators explains a lost quorum in the first seconds of an outage, when no dial has failed and no
+// validator counts as missing yet. A node without peers has advice of its own.
+func (c *checker) unconnectedValidators(effects []Result) []absence {
+	lacksQuorum := slices.ContainsFunc(effects, func(r Result) bool { return r.isFor(condition.NoQuorum) })
+	away := filter(c.validators, func(v client.Validator) bool { return !v.Connected && v.Missing == "" && !c.isUnreached(v) })
+	if !lacksQuorum || len(away) == 0 || c.status.Peers == 0 {
+		return nil
+	}
+	ids, names := c.identify(away)
+	line := Result{Check: "validators", Found: "this node is not connected to " + problems.Names(names), Fix: noQuorumFix}
+	return []absence{{line: line, subjects: ids}}
+}
+
+func (c *checker) isUnreached(v client.Validator) bool {
+	return slices.ContainsFunc(c.missingPeers(), func(m client.MissingPeer) bool { return m.ID == string(v.Address) })
+}
+
+func (c *checker) identify(validators []client.Validator) (ids, names []string) {
+	for _, v := range validators {
 		id := string(v.Address)
 		ids = append(ids, id)
 		names = append(names, cmp.Or(c.nameOf(id), id))
 	}
-	line := Result{Check: "validators", Found: describe(names, "missing", silent[0].Missing), Fix: missingValidatorFix}
-	return []absence{{line: line, subjects: ids}}
+	return ids, names
 }
 
 // describe says that some peers are in a state, and gives the reason of the first.

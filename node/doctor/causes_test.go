@@ -142,3 +142,16 @@ func TestOnlyProgramsGetAVoteToEndTheLedgerAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestLostQuorumNamesTheUnconnectedValidatorsAtOnce(t *testing.T) {
+	c := checker{status: &client.Status{Peers: 1}, validators: []client.Validator{
+		{Address: west, Name: "west"}, {Address: south, Name: "south", Connected: true}, {Address: east, Name: "east"},
+	}}
+	got := c.byCause([]Result{{Code: "no_quorum"}})
+	if len(got) != 2 || got[0].OK || got[0].Found != "this node is not connected to east and west" {
+		t.Errorf("want the cause and its consequence, got %+v", got)
+	}
+	if got := c.byCause(nil); len(got) != 0 {
+		t.Errorf("want no line while there is a quorum, got %+v", got)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -44,6 +45,8 @@ func (c *checker) checkDirectory(ctx context.Context) (results []Result) {
 	storeFails, usable := results != nil, results == nil
 	for _, found := range node.DryRun(c.cfg.Node) {
 		switch {
+		case found.Code == problems.Removed: // The checks of the peers report it.
+			c.storedRemoval = &found
 		case found.OK:
 			results = append(results, note("the start will warn: %s", strings.Join(strings.Fields(found.Detail), " ")))
 		case found.Name != "store" || !storeFails:

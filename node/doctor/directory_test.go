@@ -161,3 +161,12 @@ func TestRememberedPeersOfAStoppedNodeAreTried(t *testing.T) {
 		other.Stop()
 	}
 }
+
+func TestStoppedMemberDoesNotSearchTheLAN(t *testing.T) {
+	cfg := stoppedValidator(t)
+	cfg.MDNS = true
+	got := filter(examineStopped(t, cfg), func(r Result) bool { return r.Check == "lan" })
+	if len(got) != 1 || !got[0].OK || !strings.Contains(got[0].Found, "do not use mDNS") {
+		t.Errorf("got %+v", got)
+	}
+}

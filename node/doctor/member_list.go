@@ -51,6 +51,8 @@ func (c *checker) checkMember(ctx context.Context, name string, info peer.AddrIn
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return note("%s answers, but has not said in time whether it admits this node", name)
+	case err != nil && c.storedRemoval != nil:
+		return problem(c.storedRemoval.Fix, "%s, so %s closes its connection", c.storedRemoval.Detail, name)
 	case err != nil:
 		return problem("if this node was removed, "+problems.NewInvitation+"; "+problems.OlderList,
 			"%s answers, but closes the connection of this node, as a member does with a node that is not on its list", name)

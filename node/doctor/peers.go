@@ -160,6 +160,9 @@ func (c *checker) checkLAN(ctx context.Context) []Result {
 	if isOff || c.status != nil && c.status.Peers > 0 {
 		return nil
 	}
+	if list, _, _ := c.readMembers(); list != nil { // checkDirectory names a damaged list
+		return []Result{ok("not searched, because the members of a permissioned network do not use mDNS")}
+	}
 	listen, cancel := context.WithTimeout(ctx, lanTimeout)
 	defer cancel()
 	found, err := bootstrap.Neighbours(listen, node.MDNSService(c.rules.Genesis().Hash))

@@ -27,7 +27,7 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 	list, state, _ := c.readMembers()                                                             // nil unless the node is a member
 	peers = slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return list != nil && !lists(list, state, p.ID) })
 	if len(peers) == 0 {
-		return nil
+		return c.noteStoredRemoval()
 	}
 	h, err := c.newHost()
 	if err != nil {
@@ -68,11 +68,22 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 			cancel()
 		}
 	}
+	if result.Found == "" && c.storedRemoval != nil {
+		return c.noteStoredRemoval()
+	}
 	if result.Found == "" {
 		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap",
 			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
 	return []Result{result}
+}
+
+// noteStoredRemoval states the removal of a stopped node that has no peer to ask.
+func (c *checker) noteStoredRemoval() []Result {
+	if c.storedRemoval == nil {
+		return nil
+	}
+	return []Result{note("%s; %s", c.storedRemoval.Detail, c.storedRemoval.Fix)}
 }
 
 func isRelayed(a ma.Multiaddr) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 // Group is the three lists as one node sees them. A list that the chain lacks is empty.
@@ -81,7 +82,7 @@ func (g Group) DescribeOwnRemoval(self chain.Address, hasPeers bool) string {
 	n, removed := g.Members.Nodes[i], g.removedOrganisations()
 	switch own := g.organisationOf(n); {
 	case slices.Contains(removed, own):
-		return fmt.Sprintf("this node's organisation %s was removed by the validators", own)
+		return problems.RemovedDetail(own)
 	case own == "" && n.FormerValidator && !hasPeers && len(removed) > 0:
 		return fmt.Sprintf("this node's organisation was probably removed: the chain shows the removal of this validator and of %s", strings.Join(removed, ", "))
 	}

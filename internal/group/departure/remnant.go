@@ -62,8 +62,7 @@ func (g Group) Remnants(former []chain.Address) (found []Remnant) {
 // are still admitted although the operators have decided that they leave. founders is as for Remnants.
 func (g Group) Faults(self client.MemberNode, hasPeers bool, founders []chain.Address) (found []client.Check) {
 	if removed := g.Including(self).DescribeOwnRemoval(self.ID, hasPeers); removed != "" {
-		const fix = "stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid"
-		return []client.Check{{Name: "members", Code: problems.Removed, Detail: removed, Fix: fix}}
+		return []client.Check{{Name: "members", Code: problems.Removed, Detail: removed, Fix: problems.RemovedFix}}
 	}
 	for _, r := range g.Remnants(founders) {
 		if detail, fix := g.Describe(r); r.IsFault() {

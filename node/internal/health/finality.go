@@ -155,6 +155,7 @@ func (s *Finality) describeMissing() string {
 	if len(missing) == 0 {
 		return "no validator is known to be missing, but too few vote for one block"
 	}
+	slices.Sort(missing)
 	return fmt.Sprintf("%d of %d validators do not vote: %s", len(missing), len(s.Validators), strings.Join(missing, ", "))
 }
 
