@@ -18,6 +18,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
+// missingMemberListFix is the advice for a node that has peers, but still no member list.
+const missingMemberListFix = "no connected peer has sent the list, so give the address of a member with --bootstrap; " +
+	"if the network has no owner yet, start one node once without --bootstrap"
+
 const (
 	groupFile = datadir.GroupName // a members.State; a node that has it never admits everybody
 	trustFile = "trust.txt"       // the hash of a final block, from an invitation

@@ -18,7 +18,8 @@ import (
 
 // DryRun does what Open does, on a disk that discards all writes, and closes the node again. It returns
 // a failed check for each cause for which Open would fail, or that needs an operator. Their names are
-// "settings", "store", "files", "members" and those of Warnings. Each warning that Open would log is a passed check "log".
+// "settings", "store", "files" and those of Warnings. Each warning that Open would log is a passed check "log",
+// and so is the removal of the node's organisation.
 func DryRun(cfg Config) (checks []Check) {
 	log := &warningLog{}
 	cfg.Logger = slog.New(log)
@@ -52,7 +53,7 @@ func DryRun(cfg Config) (checks []Check) {
 	}
 	if why := n.whyRemoved(); why != "" {
 		const fix = "leave this node stopped if its organisation has left; its chain and its receipts remain valid"
-		checks = append(checks, Check{Name: "members", Code: problems.Removed, Detail: why, Fix: fix})
+		checks = append(checks, Check{Name: "log", OK: true, Code: problems.Removed, Detail: why, Fix: fix})
 	}
 	return append(append(checks, n.Warnings()...), log.taken()...)
 }

@@ -100,8 +100,7 @@ func watchMemberList(ctx context.Context, log *slog.Logger, isDue func() bool) {
 		}
 		isDueNow := isDue()
 		if wasDue && isDueNow {
-			log.Warn(waitingForMemberList, "fix", "no connected peer has sent the list, so give the address of a member with --bootstrap; "+
-				"if the network has no owner yet, start one node once without --bootstrap")
+			log.Warn(waitingForMemberList, "fix", missingMemberListFix)
 			return
 		}
 		wasDue = isDueNow
