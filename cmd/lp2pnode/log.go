@@ -172,7 +172,7 @@ var sentences = map[string]struct{ colour, text string }{
 	"reorg":          {magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added"},
 	"peer connected": {"", "peer connected\t$peer\t$agent"},
 
-	"looking for peers on the LAN": {"", "looking for peers on the LAN"},
+	"looking for peers on the LAN": {"", "announced on the LAN by mDNS"}, // The miner says that it waits for the search.
 }
 
 // plurals replace the messages of lines about several peers. The other formats keep one message, which programs match.
