@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/tsa/tsatest"
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
 )
 
@@ -119,7 +120,7 @@ func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 			t.Helper()
 			time.Sleep(d)
 			synctest.Wait()
-			post(query(crypto.SHA256, "x"))
+			post(tsatest.Query(crypto.SHA256, "x"))
 			if got := log.String(); extension.Ready() != ready || strings.Count(got, `expires soon" certificate="CN=issuer"`) != warnings || strings.Count(got, "level=ERROR") != errors {
 				t.Errorf("want ready %v, %d warnings and %d errors, got %v:\n%s", ready, warnings, errors, extension.Ready(), got)
 			}
