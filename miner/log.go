@@ -31,7 +31,7 @@ var (
 )
 
 func (m *Miner) messages() messages {
-	if wiring.Of(&m.cfg).ByTurns {
+	if wiring.Of(&m.cfg.wired).ByTurns {
 		return messagesByTurns
 	}
 	return messagesOfMining
@@ -40,7 +40,7 @@ func (m *Miner) messages() messages {
 // logBlock logs a block that the ledger has accepted.
 func (m *Miner) logBlock(ctx context.Context, b *chain.Block, took time.Duration) {
 	attrs := []any{"height", b.Height, "hash", b.Hash}
-	if !wiring.Of(&m.cfg).ByTurns {
+	if !wiring.Of(&m.cfg.wired).ByTurns {
 		attrs = append(attrs, "nonce", b.Nonce, "difficulty", b.Difficulty)
 	}
 	attrs = append(attrs, "transactions", len(b.Transactions), "took", took)

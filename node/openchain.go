@@ -22,7 +22,7 @@ type admissionWired = wiring.Wires[admissionWires]
 
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
-	wiring.Of(a).SharesGenesis = func() bool { return slices.Contains(h.Mux().Protocols(), openchain.Protocol) }
+	wiring.Of(&a.admissionWired).SharesGenesis = func() bool { return slices.Contains(h.Mux().Protocols(), openchain.Protocol) }
 	cfg := &a.node.cfg
 	if !cfg.ShareGenesis || !a.isOpen() || !openchain.IsOpen(cfg.Params) {
 		return nil
