@@ -455,8 +455,8 @@ func (s *verdictSweep) checkCoverage(t *testing.T) {
 		vectors += read("../../chain/record/testdata/" + name + ".json")
 	}
 	for _, other := range [][3]string{ // these need an authority, or a file that cannot be read
-		{"time_unconfirmed", "CodeTimeUnconfirmed", "cmd/internal/tsa/authority_test.go"},
-		{"timestamp_unrecorded", "CodeTimeStampUnrecorded", "cmd/internal/tsa/authority_test.go"},
+		{"time_unconfirmed", "CodeTimeUnconfirmed", "cmd/internal/serve/timestamps_test.go"},
+		{"timestamp_unrecorded", "CodeTimeStampUnrecorded", "cmd/internal/serve/timestamps_test.go"},
 		{"unreadable", "CodeUnreadable", "chain/record/batch_verdict_test.go"},
 	} {
 		s.seen[record.Code(other[0])] = strings.Contains(read("../../"+other[2]), other[1])
