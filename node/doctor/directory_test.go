@@ -165,7 +165,8 @@ func TestRememberedPeersOfAStoppedNodeAreTried(t *testing.T) {
 func TestStoppedMemberDoesNotSearchTheLAN(t *testing.T) {
 	cfg := stoppedValidator(t)
 	cfg.MDNS = true
-	got := filter(examineStopped(t, cfg), func(r Result) bool { return r.Check == "lan" })
+	// The notes of this check are about the interfaces of the machine that runs the test.
+	got := filter(examineStopped(t, cfg), func(r Result) bool { return r.Check == "lan" && !r.Note })
 	if len(got) != 1 || !got[0].OK || !strings.Contains(got[0].Found, "do not use mDNS") {
 		t.Errorf("got %+v", got)
 	}
