@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -128,7 +129,12 @@ func (c client) download(ctx context.Context, want downloads.Want, over network.
 	if err != nil && refused == nil && errors.Is(context.Cause(ctx), downloads.ErrGaveWay) {
 		err = downloads.ErrGaveWay
 	}
-	if bytes, took := d.Progress(); took >= downloads.Trial {
+	bytes, took := d.Progress()
+	isAbandoned := errors.Is(err, context.Canceled) && bytes == 0 && took >= downloads.Trial/2
+	if isAbandoned && c.isClear(want.Peer, time.Now().Add(-took)) {
+		err = fmt.Errorf("%w: %w", downloads.ErrUnanswered, err)
+	}
+	if took >= downloads.Trial {
 		c.n.log.Debug("long download ended", "request", fmt.Sprintf("%T", request), "peer", want.Peer, "bytes", bytes, "took", took, "error", err)
 	}
 	return err

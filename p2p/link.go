@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"time"
 
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -47,6 +48,11 @@ func (c client) slowMajority() []peer.ID {
 // IsSlow implements peerwiring.MeasuringNetwork.
 func (c client) IsSlow(id peer.ID) bool {
 	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsSlow() })
+}
+
+// isClear reports whether a connection to a peer has had round trips since a time, and none of them has met a queue.
+func (c client) isClear(id peer.ID, since time.Time) bool {
+	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsClear(since) })
 }
 
 // directVotesOnly lets a slow link carry only the votes that one validator sends to another itself. Each of a node's

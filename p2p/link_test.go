@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -185,4 +186,67 @@ func TestTricklingMinerHoldsUpNobody(t *testing.T) {
 		must(honest.AddBlocks(chain.Source{}, second))
 		awaitWithin(t, 35*time.Second, "the honest chain", func() bool { return a.memory.Tip().Tip.Hash == second.Hash })
 	})
+}
+
+// pacedWriter writes 20 kB a second.
+type pacedWriter struct{ io.Writer }
+
+func (w pacedWriter) Write(b []byte) (int, error) {
+	for part := range slices.Chunk(b, 1000) {
+		time.Sleep(50 * time.Millisecond)
+		if _, err := w.Writer.Write(part); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}
+
+// TestBusyLinkExcusesOnlyAPeerThatHasBegunToAnswer adds a peer that hangs while two others keep the node waiting for bytes.
+func TestBusyLinkExcusesOnlyAPeerThatHasBegunToAnswer(t *testing.T) {
+	for sent, want := range map[string]reputation.Reason{"": reputation.ReasonStalled, "{": ""} {
+		t.Run(fmt.Sprint(len(sent), " bytes"), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				rules := testRules(t, "one")
+				a, blocks := start(t, newMemory(rules), nil), chainOf(t, rules, 1500, "a")
+				connect := func(hangs bool) *testNode {
+					p := start(t, blocks, nil)
+					p.host.RemoveStreamHandler(compressedProtocol)
+					p.server.handle(t.Context(), syncProtocol, func(ctx context.Context, r *remote, st lineStream) error {
+						request, err := io.ReadAll(st)
+						if err != nil {
+							return err
+						}
+						var out io.Writer = st
+						if bytes.Contains(request, []byte(`"blocks"`)) {
+							if hangs {
+								_, err = io.WriteString(st, sent)
+								<-t.Context().Done()
+								return err
+							}
+							out = pacedWriter{st}
+						}
+						stream := &syncStream{lineStream: st}
+						defer p.server.slots.leave(stream)
+						return p.server.respond(ctx, r, stream, out, bytes.TrimSpace(request))
+					})
+					a.dial(t, p)
+					return p
+				}
+				connect(false)
+				connect(false)
+				await(t, "a busy link", func() bool { return a.client.BusyLink().IsOwnLimit() })
+				hanging := connect(true)
+				awaitWithin(t, time.Minute, "the chain", func() bool { return a.memory.Tip().Tip.Hash == blocks.Tip().Tip.Hash })
+				var got reputation.Reason
+				for _, e := range a.reputation.Record(hanging.host.ID()).Events {
+					if e.Event == reputation.EventPaused {
+						got = e.Reason
+					}
+				}
+				if got != want {
+					t.Errorf("want the pause %q, got %q", want, got)
+				}
+			})
+		})
+	}
 }

@@ -43,6 +43,10 @@ const (
 // ErrGaveWay means that another download has the link, or has brought what this one was for. No peer is to blame.
 var ErrGaveWay = errors.New("another download comes first")
 
+// ErrUnanswered means that the caller gave up on a download of which no byte had arrived, although round trips to the
+// peer met no queue meanwhile. A full link does not explain that.
+var ErrUnanswered = errors.New("the peer had not begun to answer")
+
 // Kind is what a download carries.
 type Kind int
 
