@@ -21,6 +21,8 @@ type wires struct {
 
 type wired = wiring.Wires[wires]
 
+func (c *checker) reportsByCause() bool { return wiring.Of(&c.cfg.wired).ByCause }
+
 // symptoms are what a node reports when it lacks its peers or too many validators.
 var symptoms = []condition.Cause{
 	condition.NoPeers, condition.RememberedUnreachable, condition.ValidatorsMissing, condition.CutOff, condition.NoQuorum,
@@ -88,6 +90,24 @@ func (c *checker) byCause(results []Result) []Result {
 	}
 	lines := slices.Concat(causes, others)
 	slices.SortStableFunc(lines, func(a, b Result) int { return cmp.Compare(a.rank(), b.rank()) })
+	return lines
+}
+
+// byFix returns the results about some bootstrap entries, with one line for the problems that have the same fix.
+func byFix(results []Result) (lines []Result) {
+	for left := slices.Clone(results); len(left) > 0; {
+		line := left[0]
+		isAlike := func(r Result) bool { return r.Fix != "" && r.Fix == line.Fix }
+		var others []string
+		for _, r := range filter(left[1:], isAlike) {
+			others = append(others, r.subject)
+		}
+		if len(others) > 0 {
+			line.Found += "; the same fix applies to " + problems.Names(others)
+		}
+		lines = append(lines, line)
+		left = slices.DeleteFunc(left[1:], isAlike)
+	}
 	return lines
 }
 

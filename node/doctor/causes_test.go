@@ -155,3 +155,20 @@ func TestLostQuorumNamesTheUnconnectedValidatorsAtOnce(t *testing.T) {
 		t.Errorf("want no line while there is a quorum, got %+v", got)
 	}
 }
+
+func TestEntriesOfAStoppedNodeShareALineIfTheyShareAFix(t *testing.T) {
+	const misspelt = "no-such-host-.invalid" // No name ends in a hyphen, so no server is asked.
+	problemsOf := func(byCause bool) []Result {
+		return filter(examine(t, diskWith{vfs.NewMem(), 1 << 40}, func(c *Config) {
+			c.Node.Bootstrap = []string{"127.0.0.1:1", misspelt, "127.0.0.1:2", "127.0.0.1:3"}
+			wiring.Of(c).ByCause = byCause
+		}), Result.isProblem)
+	}
+	each, lines := problemsOf(false), problemsOf(true)
+	if len(each) != 4 || len(lines) != 2 {
+		t.Fatalf("want four problems for programs and two for people, got %+v and %+v", each, lines)
+	}
+	if lines[0].Found != each[0].Found+"; the same fix applies to 127.0.0.1:2 and 127.0.0.1:3" || lines[1].subject != misspelt {
+		t.Errorf("got %+v", lines)
+	}
+}

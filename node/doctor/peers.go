@@ -42,6 +42,9 @@ func (c *checker) checkEntries(ctx context.Context) []Result {
 	for _, entry := range entries {
 		results = append(results, c.checkEntry(ctx, entry).about(entry.Text))
 	}
+	if c.status == nil && c.reportsByCause() { // A running node knows more about its peers, which byCause uses.
+		return byFix(results)
+	}
 	return results
 }
 
