@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -121,6 +120,7 @@ func (c client) download(ctx context.Context, want downloads.Want, over network.
 		return err
 	}
 	defer d.End()
+	wasFree := c.watchQueues(want.Peer)
 	var refused error // by take, which counts even if the download gives way at that moment
 	err = c.askFor(ctx, d, want.Peer, over, request, maxLines, func(line []byte) error {
 		refused = take(line)
@@ -131,7 +131,7 @@ func (c client) download(ctx context.Context, want downloads.Want, over network.
 	}
 	bytes, took := d.Progress()
 	isAbandoned := errors.Is(err, context.Canceled) && bytes == 0 && took >= downloads.Trial/2
-	if isAbandoned && c.isClear(want.Peer, time.Now().Add(-took)) {
+	if isAbandoned && wasFree() {
 		err = fmt.Errorf("%w: %w", downloads.ErrUnanswered, err)
 	}
 	if took >= downloads.Trial {

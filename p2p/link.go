@@ -50,9 +50,23 @@ func (c client) IsSlow(id peer.ID) bool {
 	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsSlow() })
 }
 
-// isClear reports whether a connection to a peer has had round trips since a time, and none of them has met a queue.
-func (c client) isClear(id peer.ID, since time.Time) bool {
-	return slices.ContainsFunc(c.n.host.Network().ConnsToPeer(id), func(c network.Conn) bool { return peerlink.Of(c).IsClear(since) })
+// watchQueues returns a function that reports whether the way from a peer has been free since this call. That takes a
+// sign of life, and round trips without a queue over each of its connections.
+func (c client) watchQueues(id peer.ID) (wasFree func() bool) {
+	began := time.Now()
+	received := map[peerlink.Link]uint64{}
+	for _, conn := range c.n.host.Network().ConnsToPeer(id) {
+		link := peerlink.Of(conn)
+		received[link] = link.Received()
+	}
+	return func() bool {
+		for link, before := range received {
+			if link.Received() == before || link.IsSlow() || !link.IsClear(began) {
+				return false
+			}
+		}
+		return len(received) > 0
+	}
 }
 
 // directVotesOnly lets a slow link carry only the votes that one validator sends to another itself. Each of a node's
