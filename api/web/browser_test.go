@@ -198,7 +198,7 @@ func (b *tab) requests() []string {
 func (b *tab) open(url string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate(url))
-	b.await(`document.body.dataset.ready === "true"`)
+	b.await(`document.body?.dataset.ready === "true"`)
 }
 
 // view goes to another view of the page.

@@ -45,7 +45,7 @@ func TestEndedLedgerHasOneCalmLineAndOffersNoRecording(t *testing.T) {
 	}
 	n.until("no peers", func() bool { return len(n.Network().Handshaked()) == 0 })
 	b.awaitText(".hero", "Last block") // without a reload by the user
-	b.await(`document.body.dataset.ready === "true"`)
+	b.await(`document.body?.dataset.ready === "true"`)
 	day := eval[string](b, `new Date(`+itoa(int(ending.LastBlock(n.Ledger()).Timestamp))+`).toLocaleDateString("sv")`)
 	keyless := string(ending.Address[len(ending.Address)-8:])
 	for _, view := range []string{"records", "peers", "chain", "organisations", "network"} {

@@ -631,7 +631,7 @@ func TestPageLoadsAgainIfAFileIsMissing(t *testing.T) {
 		if n.missing.Load() != nil {
 			t.Errorf("the page did not ask for %s", file)
 		}
-		b.await(`getComputedStyle(document.querySelector("header")).display === "grid"`)
+		b.await(`[...document.querySelectorAll("body > header")].some((e) => getComputedStyle(e).display === "grid")`)
 	}
 }
 
