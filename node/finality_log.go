@@ -34,8 +34,10 @@ func (n *Node) watchFinality(ctx context.Context) {
 			if n.hasEnded() {
 				return
 			}
+			facts := n.allFacts()
+			l.reportChecks(facts)
 			if !n.admission.isRemoved.Load() { // A removed node would blame the validators that have disconnected it.
-				l.update(n.allFacts(), n.awaitedFounders())
+				l.update(facts, n.awaitedFounders())
 			}
 		}
 	}
@@ -52,11 +54,15 @@ func (l *finalityLog) report(message string, checks ...health.Check) {
 	l.failing[message] = len(checks)
 }
 
+// reportChecks logs the faults that a node can tell without any peer.
+func (l *finalityLog) reportChecks(f *health.Facts) {
+	l.report("a validator signs conflicting blocks", health.ConflictingBlocks(f)...)
+	l.report("the disk is filling up", health.Growth(f)...)
+}
+
 // update logs what has changed. awaited are the founders that have yet to start their nodes.
 func (l *finalityLog) update(f *health.Facts, awaited []string) {
 	l.report("records are being left out", health.CheckInclusion(f))
-	l.report("a validator signs conflicting blocks", health.ConflictingBlocks(f)...)
-	l.report("the disk is filling up", health.Growth(f)...)
 	if f.Has(condition.NotSynced) || f.Finality.Silent != "" {
 		return // these have messages of their own
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/peerlist"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -52,7 +53,7 @@ func (c *checker) checkMember(ctx context.Context, name string, info peer.AddrIn
 	case err != nil && ctx.Err() != nil:
 		return note("%s answers, but has not said in time whether it admits this node", name)
 	case err != nil && c.storedRemoval != nil:
-		return problem(c.storedRemoval.Fix, "%s, so %s closes its connection", c.storedRemoval.Detail, name)
+		return problem(c.storedRemoval.Fix, "%s, so %s closes its connection", c.storedRemoval.Detail, name).as(condition.Removed)
 	case err != nil:
 		return problem("if this node was removed, "+problems.NewInvitation+"; "+problems.OlderList,
 			"%s answers, but closes the connection of this node, as a member does with a node that is not on its list", name)

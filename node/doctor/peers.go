@@ -34,6 +34,9 @@ const (
 
 // checkEntries connects to each bootstrap entry, as the node does, and compares the chains.
 func (c *checker) checkEntries(ctx context.Context) []Result {
+	if len(c.cfg.Node.Bootstrap) == 0 {
+		return nil
+	}
 	entries, err := bootstrap.ParseEntries(c.cfg.Node.Bootstrap)
 	if err != nil {
 		return []Result{problem("", "%s", err)}
@@ -43,9 +46,9 @@ func (c *checker) checkEntries(ctx context.Context) []Result {
 		results = append(results, c.checkEntry(ctx, entry).about(entry.Text))
 	}
 	if c.status == nil && c.reportsByCause() { // A running node knows more about its peers, which byCause uses.
-		return byFix(results)
+		results = byFix(results)
 	}
-	return results
+	return c.withStoredRemoval(results...)
 }
 
 func (c *checker) checkEntry(ctx context.Context, entry bootstrap.Entry) Result {

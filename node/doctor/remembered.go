@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
 // maxRemembered is how many peers of the book are tried, the latest first.
@@ -27,7 +28,7 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 	list, state, _ := c.readMembers()                                                             // nil unless the node is a member
 	peers = slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return list != nil && !lists(list, state, p.ID) })
 	if len(peers) == 0 {
-		return c.noteStoredRemoval()
+		return c.withStoredRemoval()
 	}
 	h, err := c.newHost()
 	if err != nil {
@@ -69,21 +70,22 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 		}
 	}
 	if result.Found == "" && c.storedRemoval != nil {
-		return c.noteStoredRemoval()
+		return c.withStoredRemoval()
 	}
 	if result.Found == "" {
 		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap",
 			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
-	return []Result{result}
+	return c.withStoredRemoval(result)
 }
 
-// noteStoredRemoval states the removal of a stopped node that has no peer to ask.
-func (c *checker) noteStoredRemoval() []Result {
-	if c.storedRemoval == nil {
-		return nil
+// withStoredRemoval puts the removal of a stopped node before the results about its peers, unless one of them states it.
+func (c *checker) withStoredRemoval(results ...Result) []Result {
+	isStated := slices.ContainsFunc(results, func(r Result) bool { return r.isFor(condition.Removed) })
+	if c.storedRemoval == nil || isStated {
+		return results
 	}
-	return []Result{note("%s; %s", c.storedRemoval.Detail, c.storedRemoval.Fix)}
+	return slices.Insert(results, 0, note("%s; %s", c.storedRemoval.Detail, c.storedRemoval.Fix).as(condition.Removed))
 }
 
 func isRelayed(a ma.Multiaddr) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
@@ -50,11 +51,20 @@ func TestExpelledNodeStatesItsRemovalAndDoesNotGuess(t *testing.T) {
 		if got := log.String(); strings.Count(got, "WARN") != 1 || !strings.Contains(got, cause) {
 			t.Errorf("want only a warning of the removal, got\n%s", got)
 		}
-		stopped.Node.Bootstrap = nil
-		var report string
-		must(0, doctor.Run(t.Context(), stopped, func(r doctor.Result) { report += r.Found + "; " + r.Fix + "\n" }))
-		if strings.Count(report, cause) != 1 || strings.Contains(report, "invitation") || strings.Contains(report, "stop this node") {
-			t.Errorf("want the removal with advice for a stopped node, got\n%s", report)
+		examine := func(entries ...string) {
+			t.Helper()
+			stopped.Node.Bootstrap = entries
+			var report string
+			must(0, doctor.Run(t.Context(), stopped, func(r doctor.Result) { report += r.Code + ": " + r.Found + "; " + r.Fix + "\n" }))
+			isStatedOnce := strings.Count(report, cause) == 1 && strings.Contains(report, problems.Removed+": "+cause)
+			if !isStatedOnce || strings.Contains(report, "invitation") || strings.Contains(report, "stop this node") {
+				t.Errorf("want the removal with advice for a stopped node, got\n%s", report)
+			}
 		}
+		examine()
+		examine(south.entries...)
+		s.Leave(north)
+		examine()
+		examine(south.entries...)
 	})
 }
