@@ -93,11 +93,11 @@ func (c *checker) byCause(results []Result) []Result {
 	return lines
 }
 
-// byFix returns the results about some bootstrap entries, with one line for the problems that have the same fix.
+// byFix returns the results about some bootstrap entries, with one line for the problems whose fix shows the same cause.
 func byFix(results []Result) (lines []Result) {
 	for left := slices.Clone(results); len(left) > 0; {
 		line := left[0]
-		isAlike := func(r Result) bool { return r.Fix != "" && r.Fix == line.Fix }
+		isAlike := func(r Result) bool { return r.Fix != "" && r.Fix == line.Fix && !r.hasOwnCause && !line.hasOwnCause }
 		var others []string
 		for _, r := range filter(left[1:], isAlike) {
 			others = append(others, r.subject)

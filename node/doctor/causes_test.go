@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -170,5 +172,18 @@ func TestEntriesOfAStoppedNodeShareALineIfTheyShareAFix(t *testing.T) {
 	}
 	if lines[0].Found != each[0].Found+"; the same fix applies to 127.0.0.1:2 and 127.0.0.1:3" || lines[1].subject != misspelt {
 		t.Errorf("got %+v", lines)
+	}
+}
+
+func TestSilentEntriesHideNoOtherError(t *testing.T) {
+	lines := byFix([]Result{
+		failedDial("a", errors.New("no handshake")).about("a"),
+		failedDial("b", context.DeadlineExceeded).about("b"),
+		failedDial("c", errors.New("peer id mismatch")).about("c"),
+		failedDial("d", context.DeadlineExceeded).about("d"),
+	})
+	want := []string{"a: no handshake", "b: no answer in time; the same fix applies to d", "c: peer id mismatch"}
+	if !slices.EqualFunc(lines, want, func(r Result, found string) bool { return r.Found == found }) {
+		t.Errorf("want %q, got %+v", want, lines)
 	}
 }

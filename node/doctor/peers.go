@@ -61,7 +61,7 @@ func (c *checker) checkEntry(ctx context.Context, entry bootstrap.Entry) Result 
 	defer func() { _ = h.Close() }()
 	found, err := entry.FindPeers(ctx, h, nil)
 	if err != nil {
-		return problem(dialFix(err), "%s: %s", entry.Text, bootstrap.Reason(err))
+		return failedDial(entry.Text, err)
 	}
 	var result Result
 	for _, info := range found { // one peer that answers is enough
@@ -81,7 +81,7 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 		if result, isMember := c.checkAsMember(ctx, h, name, info); isMember {
 			return result
 		}
-		return problem(dialFix(err), "%s: %s", name, bootstrap.Reason(err))
+		return failedDial(name, err)
 	}
 	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, c.cfg.Node.Agent)
 	if err != nil {
@@ -141,6 +141,16 @@ func (c *checker) newHost() (host.Host, error) {
 	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: c.cfg.Node.Agent, Options: c.cfg.Node.Libp2p})
 }
 
+// generalDialFix is for a peer that does not answer, and for every error without a fix of its own.
+const generalDialFix = "check the address, check that the node runs there, and open its TCP port in the firewalls between"
+
+// failedDial returns the problem of a peer that cannot be reached.
+func failedDial(name string, err error) Result {
+	r := problem(dialFix(err), "%s: %s", name, bootstrap.Reason(err))
+	r.hasOwnCause = r.Fix == generalDialFix && !errors.Is(err, context.DeadlineExceeded)
+	return r
+}
+
 // dialFix returns what to do if a node cannot be reached.
 func dialFix(err error) string { return dialFixOn(runtime.GOOS, err) }
 
@@ -156,7 +166,7 @@ func dialFixOn(system string, err error) string {
 	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, noNetwork), errors.Is(err, noHost):
 		return "check the address, and this machine's network"
 	}
-	return "check the address, check that the node runs there, and open its TCP port in the firewalls between"
+	return generalDialFix
 }
 
 // checkLAN looks for nodes of this chain that announce themselves, unless the running node
