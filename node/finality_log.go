@@ -111,7 +111,7 @@ func (l *finalityLog) reportMissing(validators []health.Validator) {
 	}
 	hint := "tell its operator"
 	if len(gone) > 1 {
-		reason = "the first of them: " + reason
+		reason = problems.Labels(gone)[0] + ": " + reason
 		hint = "tell their operators"
 	}
 	if len(gone) > 0 {

@@ -66,7 +66,7 @@ func TestLogHasOneOrderAndThePluralForSeveralValidators(t *testing.T) {
 	got := logOf(nil,
 		health.Validator{Address: "A", Name: "west", Power: 1, Missing: "it is silent"},
 		health.Validator{Address: "B", Name: "east", Power: 1, Missing: "it left"})
-	const want = `names="east and west" reason="the first of them: it left" hint="tell their operators"`
+	const want = `names="east and west" reason="east: it left" hint="tell their operators"`
 	if !strings.Contains(got, want) || !strings.Contains(got, "do not vote: east, west") {
 		t.Errorf("got\n%s", got)
 	}

@@ -23,13 +23,13 @@ const (
 	restartGrace = health.MissingAfter / 2
 	// ceremonyGrace is for the other founders, whose nodes start only when their operators have compared the hash.
 	ceremonyGrace = 15 * time.Minute
-	// removedGrace never ends, because the log of a removed node has already said why it has no peers.
+	// removedGrace never ends, because a removed node and the remaining members are meant to stay apart.
 	removedGrace = time.Duration(math.MaxInt64)
 )
 
 // gracePeriod implements the wire GracePeriod of bootstrap.Config.
 func (n *Node) gracePeriod(id peer.ID) time.Duration {
-	if n.admission.isRemoved.Load() {
+	if n.admission.isRemoved.Load() || n.isFormerFounder(id) {
 		return removedGrace
 	}
 	if n.awaitsFounder(id) {
@@ -39,6 +39,14 @@ func (n *Node) gracePeriod(id peer.ID) time.Duration {
 		return restartGrace
 	}
 	return startGrace
+}
+
+// isFormerFounder reports whether a founder has left the network, and this node does well without it.
+func (n *Node) isFormerFounder(id peer.ID) bool {
+	a := n.admission
+	hasLeft := a.founderOf(chain.Address(id.String())) != "" && !a.members.Waiting() && !a.members.Admits(id)
+	_, hasOtherOwner := a.otherOwners.Load(id)
+	return hasLeft && !hasOtherOwner && len(n.net.Handshaked()) > 0
 }
 
 // awaitsFounder reports whether a peer's operator may still be confirming the ledger that this node has just founded.

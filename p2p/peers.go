@@ -236,7 +236,7 @@ func (n *Network) disconnected(_ network.Network, c network.Conn) {
 		log = n.log.Info
 	}
 	log("peer disconnected", "peer", r.ID, "addr", r.Addr, "reason", r.Reason, "detail", r.Detail,
-		"after", r.DisconnectedAt.Sub(r.Connected).Round(time.Millisecond))
+		"after", r.DisconnectedAt.Sub(r.Connected).Round(time.Millisecond), "agent", r.Agent)
 	n.reputation.AddEvent(r.ID, reputation.EventDisconnected, r.Reason, r.Detail)
 	n.depart(r.Peer)
 }

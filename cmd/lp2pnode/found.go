@@ -369,9 +369,13 @@ func (p *participant) review(ctx context.Context, s *founding.State) error {
 		p.out.printf("Nothing runs yet. When you have heard this hash from %s, run the same command again with\n\n    --confirm %s\n", others, s.Rules().Genesis().Hash)
 		return p.out.flush()
 	}
-	question := "Have " + others + " each told you this hash themselves?"
+	hash := "this hash"
+	if !p.out.isTerminal() { // The list may reach the screen later, or not at all.
+		hash = "the hash " + s.Rules().Genesis().Hash.String()
+	}
+	question := "Have " + others + " each told you " + hash + " themselves?"
 	if len(s.List.Members) == 2 {
-		question = "Has " + others + " told you this hash directly?"
+		question = "Has " + others + " told you " + hash + " directly?"
 	}
 	yes, err := p.confirm(ctx, question)
 	if err == nil && !yes {

@@ -183,6 +183,7 @@ var plurals = map[string]struct {
 	"a validator is missing":                    {text: "validators are missing", omitsHint: true},
 	"a validator is back":                       {text: "validators are back"},
 	"bootstrap entry not reached, trying again": {text: "bootstrap entries not reached, trying again"},
+	"bootstrap entry reached":                   {text: "bootstrap entries reached"},
 	"cannot use a bootstrap peer":               {text: "cannot use bootstrap peers"},
 }
 

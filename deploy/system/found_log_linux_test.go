@@ -36,3 +36,34 @@ func TestFlawlessCeremonyLogsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+// TestLogDoesNotMissAnExpelledFounder stops another founder afterwards, whose warning shows that the first would be due.
+func TestLogDoesNotMissAnExpelledFounder(t *testing.T) {
+	tier.Need(t, tier.Long)
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	all, address := foundFour(t)
+	north, south, west := all[0], all[2], all[3]
+	for _, p := range all[:3] {
+		p.output("lp2pnode expel west")
+	}
+	checkGone(west, address[west], all[:3])
+	south.killCommand()
+	north.sees(`peer disconnected.* agent="\S+ south"`)
+	north.sees(`bootstrap entry not reached.* names=south`)
+	north.sees(`a validator is missing.* names=south`)
+	if line := regexp.MustCompile(`.*level=WARN.*names=west.*`).FindString(north.screen.String()); line != "" {
+		t.Errorf("north has logged %s", line)
+	}
+}
+
+func TestQuestionHasTheHashIfTheListIsRedirected(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	north, east := loopbackParty(t, "north", t.TempDir()), loopbackParty(t, "east", t.TempDir())
+	all := []*party{north, east}
+	north.begin(foundingCommand(north, all), false)
+	north.sees(invitationOnScreen)
+	east.begin(foundingCommand(east, all)+" >list.txt", true)
+	east.sees(`Has north told you the hash ` + north.sees(hashOnScreen) + ` directly\? \[y/N\]`)
+}

@@ -21,21 +21,35 @@ type Subject struct {
 	Name string // its organisation, or ""
 }
 
+// Labels returns the names of some subjects if each has a name of its own, and otherwise their IDs.
+func Labels(subjects []Subject) []string {
+	var names []string
+	for _, s := range subjects {
+		if s.Name == "" || slices.Contains(names, s.Name) {
+			return idsOf(subjects)
+		}
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func idsOf(subjects []Subject) (ids []string) {
+	for _, s := range subjects {
+		ids = append(ids, s.ID)
+	}
+	return ids
+}
+
 // LogAttrs returns the attributes of one line about one or more subjects. The attribute key has the ID of the first,
 // and "also" has those of the others. If each has a name of its own, "names" lists them.
 func LogAttrs(key string, subjects []Subject) (attrs []any) {
-	var ids, names []string
-	for _, s := range subjects {
-		ids = append(ids, s.ID)
-		names = append(names, s.Name)
-	}
+	ids := idsOf(subjects)
 	attrs = append(attrs, key, ids[0])
 	if len(ids) > 1 {
 		attrs = append(attrs, "also", strings.Join(ids[1:], ","))
 	}
-	areDistinct := len(slices.Compact(slices.Sorted(slices.Values(names)))) == len(names)
-	if areDistinct && !slices.Contains(names, "") {
-		attrs = append(attrs, "names", Names(names))
+	if labels := Labels(subjects); !slices.Equal(labels, ids) {
+		attrs = append(attrs, "names", Names(labels))
 	}
 	return attrs
 }
