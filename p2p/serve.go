@@ -64,7 +64,7 @@ func (s *server) admit() bool {
 }
 
 // close refuses further streams and waits for the handlers. One whose connection has stalled ends
-// only after a timeout. The wait must not be for a mutex, since that stops the time of a simulation.
+// only with that connection. The wait must not be for a mutex, since that stops the time of a simulation.
 func (s *server) close() {
 	s.mu.Lock()
 	s.closed = true
