@@ -69,10 +69,16 @@ func (o *outage) noteWarning(now time.Time) {
 // report notes a failure that may pass by itself, and warns if the entry has failed for its whole grace period.
 func (c *Connector) report(e *entryState, f failure, now time.Time) {
 	e.outage.note(f, now)
-	grace := wiring.Of(&c.cfg).GracePeriod
-	if grace == nil || now.Sub(e.outage.byKind[f.kind].since) >= grace(e.solePeer()) {
+	if now.Sub(e.outage.byKind[f.kind].since) >= c.graceOf(e) {
 		c.warn(e, now)
 	}
+}
+
+func (c *Connector) graceOf(e *entryState) time.Duration {
+	if grace := wiring.Of(&c.cfg).GracePeriod; grace != nil {
+		return grace(e.solePeer())
+	}
+	return 0
 }
 
 // warn logs the last failure of an entry if that is news, and names all others that fail for the same cause.
@@ -82,7 +88,7 @@ func (c *Connector) warn(e *entryState, now time.Time) {
 	}
 	concerned := []*entryState{e}
 	for _, other := range c.entries {
-		if other != e && other.failsLike(e) && other.outage.isNews(now) {
+		if other != e && other.failsLike(e) && other.outage.isNews(now) && c.graceOf(other) != problems.EndlessGrace {
 			concerned = append(concerned, other)
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"math"
 	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -24,7 +24,7 @@ const (
 	// ceremonyGrace is for the other founders, whose nodes start only when their operators have compared the hash.
 	ceremonyGrace = 15 * time.Minute
 	// removedGrace never ends, because a removed node and the remaining members are meant to stay apart.
-	removedGrace = time.Duration(math.MaxInt64)
+	removedGrace = problems.EndlessGrace
 )
 
 // gracePeriod implements the wire GracePeriod of bootstrap.Config.

@@ -37,8 +37,8 @@ func TestFlawlessCeremonyLogsNoWarning(t *testing.T) {
 	}
 }
 
-// TestLogDoesNotMissAnExpelledFounder stops another founder afterwards, whose warning shows that the first would be due.
-func TestLogDoesNotMissAnExpelledFounder(t *testing.T) {
+// TestNoWarningNamesAnExpelledFounder stops another founder afterwards, whose warning shows that the first would be due.
+func TestNoWarningNamesAnExpelledFounder(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
@@ -48,11 +48,12 @@ func TestLogDoesNotMissAnExpelledFounder(t *testing.T) {
 		p.output("lp2pnode expel west")
 	}
 	checkGone(west, address[west], all[:3])
+	west.killCommand()
 	south.killCommand()
 	north.sees(`peer disconnected.* agent="\S+ south"`)
-	north.sees(`bootstrap entry not reached.* names=south`)
+	north.sees(`bootstrap entry not reached.* names="?south`)
 	north.sees(`a validator is missing.* names=south`)
-	if line := regexp.MustCompile(`.*level=WARN.*names=west.*`).FindString(north.screen.String()); line != "" {
+	if line := regexp.MustCompile(`.*level=WARN.*names=.*west.*`).FindString(north.screen.String()); line != "" {
 		t.Errorf("north has logged %s", line)
 	}
 }

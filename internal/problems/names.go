@@ -1,9 +1,14 @@
 package problems
 
 import (
+	"math"
 	"slices"
 	"strings"
+	"time"
 )
+
+// EndlessGrace is the grace period of a peer that is meant to be absent, so that no warning names it.
+const EndlessGrace = time.Duration(math.MaxInt64)
 
 // Names lists those whom one problem concerns, in order and each once, as in "east, south and west".
 func Names(names []string) string {
