@@ -31,7 +31,7 @@ func TestGatewayAndAReleaseTakeOverAfterEachOthersCrash(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	const today = "lp2pnode"
-	old := releasedProgram(t, "3df3bd2")
+	old := builtRelease(t, "3df3bd2")
 	cases := map[string]gatewayCrash{
 		"back":    {today, old, old, "whole"},
 		"forward": {old, today, today, "whole"},
