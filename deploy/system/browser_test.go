@@ -56,7 +56,6 @@ func verdictInBrowser(t *testing.T, link, proof, document string) (verdict strin
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the page", func() bool { return evaluate(`document.body.dataset.ready ?? ""`) == "true" })
-	evaluate(`location.hash = "#/records"`)
 	nodetest.Await(t, "the view Records", func() bool { return evaluate(`document.querySelector("#findfile")?.id ?? ""`) != "" })
 	if err := chromedp.Do(tab, chromedp.SetUploadFiles(chromedp.CSS("#findfile"), []string{proof, document})); err != nil {
 		t.Fatal(err)
