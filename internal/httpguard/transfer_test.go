@@ -154,8 +154,13 @@ func TestSlowestHolderLosesItsSlotOnlyWhileARequestWaits(t *testing.T) {
 			withAndWithoutCounts(t, func(t *testing.T, hasCounts bool) {
 				var holders Holders
 				slots := make(chan struct{}, len(row.rates))
-				ended := make(chan string, len(row.rates))
+				otherSlots := make(chan struct{}, 1)
+				ended := make(chan string, len(row.rates)+1)
 				link := serveBehind(t, slowlink.Config{Rate: 1 << 30, Buffer: 1000, HasCounts: hasCounts}, func(w http.ResponseWriter, r *http.Request) {
+					slots := slots
+					if r.URL.Path == "/other" {
+						slots = otherSlots
+					}
 					if !holders.Take(r.Context(), time.Now().Add(5*time.Second), slots) {
 						w.WriteHeader(http.StatusServiceUnavailable)
 						return
@@ -169,6 +174,8 @@ func TestSlowestHolderLosesItsSlotOnlyWhileARequestWaits(t *testing.T) {
 				for _, rate := range row.rates {
 					go pace(t, readerOf(request(t, link, fmt.Sprint("/", rate), 0)), rate)
 				}
+				// This one is the slowest of all, but nobody waits for its slot.
+				go pace(t, readerOf(request(t, link, "/other", 0)), 1000)
 				time.Sleep(5 * SlowAfter) // virtual
 				if len(ended) > 0 {
 					t.Fatalf("%s has ended although nobody waits", <-ended)

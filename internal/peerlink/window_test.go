@@ -2,6 +2,7 @@ package peerlink
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -129,4 +130,74 @@ func FuzzScanner(f *testing.F) {
 			t.Errorf("got %v at once, and %v in pieces", whole, cut)
 		}
 	})
+}
+
+func TestOnlyAQueueOfOverASecondJamsALink(t *testing.T) {
+	const shortest = 20 * time.Millisecond
+	for queue, want := range map[time.Duration]bool{400 * time.Millisecond: false, time.Second: false, 1100 * time.Millisecond: true} {
+		w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
+		for _, roundTrip := range []time.Duration{shortest, shortest + queue, shortest + queue} {
+			w.answer(w.addPing(now), now.Add(roundTrip))
+			now = now.Add(roundTrip)
+		}
+		if isSlow, isJammed := now.Before(w.slowUntil), now.Before(w.jammedUntil); !isSlow || isJammed != want {
+			t.Errorf("behind a queue of %v, the link is slow: %t, and jammed: %t", queue, isSlow, isJammed)
+		}
+	}
+}
+
+func TestCongestionLastsInProportionToItsDelayOrUntilAPromptRoundTrip(t *testing.T) {
+	const shortest = 20 * time.Millisecond
+	for delay, want := range map[time.Duration]time.Duration{400 * time.Millisecond: 12 * time.Second, time.Minute: 3 * time.Minute} {
+		w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
+		w.answer(w.addPing(now), now.Add(shortest))
+		late := w.addPing(now)
+		now = now.Add(shortest + delay)
+		w.noteArrival(now)
+		w.answer(late, now)
+		if got := w.congestedUntil.Sub(now); got != want {
+			t.Errorf("a delay of %v counts for %v, want %v", delay, got, want)
+		}
+		w.answer(w.addPing(now), now.Add(shortest))
+		if now.Before(w.congestedUntil) {
+			t.Errorf("a delay of %v still counts after a prompt round trip", delay)
+		}
+	}
+}
+
+func TestWindowKeepsItsInvariants(t *testing.T) {
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
+		for range 2000 {
+			before := *w
+			now = now.Add(time.Duration(rng.Int64N(int64(time.Microsecond << seed))))
+			switch bytes := 1 + rng.IntN(w.portion()); rng.IntN(8) {
+			case 0: // The peer may have dropped the answers to earlier pings.
+				if len(w.pings) > 0 {
+					w.answer(w.pings[rng.IntN(len(w.pings))].id, now)
+				}
+			case 1:
+				w.addPing(now)
+			case 2:
+				w.widenFor(rng.IntN(1<<20), now)
+			default:
+				if w.admit(bytes) {
+					w.queued += int64(bytes)
+					if w.wrote(bytes) {
+						w.addPing(now)
+					}
+				}
+			}
+			positions := []int64{before.confirmed, w.confirmed}
+			for _, p := range w.pings {
+				positions = append(positions, p.position)
+			}
+			isOrdered := slices.IsSorted(append(positions, w.pinged, w.written)) && w.limitedAt <= w.queued
+			isBounded := minWindow <= w.size && w.size <= maxWindow
+			if !isOrdered || !isBounded {
+				t.Fatalf("seed %d: the window went from %+v to %+v", seed, before, *w)
+			}
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
 // flow is a download whose bytes arrive at a rate that a test can change.
@@ -135,5 +136,20 @@ func TestNeedlessDownloadEnds(t *testing.T) {
 		if before || !f.gaveWay.Load() {
 			t.Errorf("it has ended before the block was stored: %t, and afterwards: %t", before, f.gaveWay.Load())
 		}
+	})
+}
+
+func TestWithheldDownloadsDoNotKeepAThirdPeerWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &Table{}
+		begin(t, table, block("a", 1), 0)
+		begin(t, table, block("b", 1), 0)
+		third := block("c", 1)
+		third.IsSlow = true
+		if _, err := table.Begin(third, func() {}); !errors.Is(err, ErrGaveWay) {
+			t.Fatalf("want no second trial on a slow link, got %v", err)
+		}
+		time.Sleep(transfer.Silence)
+		begin(t, table, third, 1000) // fails if it still has to wait
 	})
 }
