@@ -8,6 +8,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // TestLinkLostForFiveSecondsRaisesNoAlarm cuts off a validator that goes on taking records. The critical alerts
@@ -53,5 +55,30 @@ func (s *Sim) requireNoAlarm() {
 				s.t.Fatalf("%s accuses %s of equivocation", n, v.Address)
 			}
 		}
+	}
+}
+
+// Both ends notice a dead connection at about the same time, and the quicker one dials again.
+func TestDeadConnectionLeavesItsReplacementAlone(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			s := topology{nodes: 2, reaches: func(_, _ int) bool { return true }}.start(t, seed)
+			wiring.Of(s.Nodes[0].Machine).ForgetConnections()
+			time.Sleep(time.Minute)
+			s.Mine(s.Nodes[0], 1000)
+			s.RequireOneTip(time.Second)
+			for _, n := range s.Nodes {
+				var disconnections uint64
+				for _, e := range n.Network().EventCounts() {
+					if e.Event == reputation.EventDisconnected {
+						disconnections += e.Count
+					}
+				}
+				if disconnections > 1 {
+					t.Errorf("%s has lost its peer %d times", n, disconnections)
+				}
+			}
+		})
 	}
 }
