@@ -148,7 +148,7 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	}
 	switch {
 	case m.Addr == nil && !p.configured:
-		m.Error, m.Fix, m.Next = "no connected peer knows its address", "check that it runs, or give its address with --bootstrap", c.validators.next
+		m.Error, m.Fix, m.Next = "no connected peer has given its address", "check that it runs, or give its address with --bootstrap", c.validators.next
 	case p.rejects():
 		m.Error = rejectsProblem
 		m.Fix = rejectsFix

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -115,6 +116,37 @@ func TestOnlyValidatorsLearnWhereValidatorsAre(t *testing.T) {
 			t.Errorf("a follower got %v", found)
 		}
 	})
+}
+
+func TestValidatorIsBelievedWhereItListens(t *testing.T) {
+	const elsewhere = "/ip4/198.51.100.9/tcp/9470"
+	for seenAt, want := range map[string][]string{
+		"/ip4/10.0.0.9/tcp/9470": {onLAN, elsewhere},
+		onPublic:                 {elsewhere}, // Its private address is in another LAN.
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			net, hosts := mesh(t, 2)
+			defer net.Close()
+			common, asker := hosts[0], hosts[1]
+			wanted, err := net.AddPeer(newKey(t), addrs(seenAt)[0])
+			if err := errors.Join(err, net.LinkAll(), net.ConnectAllButSelf()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			common.Peerstore().AddAddrs(wanted.ID(), addrs(elsewhere, onLAN, onLoopback), time.Hour)
+			cfg := Config{Validators: func() []peer.ID { return []peer.ID{asker.ID(), wanted.ID()} }}
+			start(t, common, cfg)
+			validator := start(t, asker, cfg)
+			time.Sleep(2 * time.Second)
+			found, err := validator.askFor(t.Context(), common.ID(), validatorsProtocol, encodePeers(texts([]peer.ID{wanted.ID()})))
+			if len(found) != 1 {
+				t.Fatalf("seen at %s: got %v, %v", seenAt, found, err)
+			}
+			if got := slices.DeleteFunc(texts(found[0].Addrs), func(a string) bool { return a == seenAt }); !slices.Equal(got, want) {
+				t.Errorf("seen at %s: want %v, got %v", seenAt, want, got)
+			}
+		})
+	}
 }
 
 func FuzzInstanceLine(f *testing.F) {

@@ -56,6 +56,12 @@ func (n troubledNode) findings(t *testing.T, byCause bool) []Result {
 		"/v1/validators": client.Validators{Validators: validators},
 		"/v1/discovery":  client.Discovery{Missing: n.unreached},
 	}
+	return findingsFor(t, rules, answers, byCause)
+}
+
+// findingsFor returns the problems and notes about a node whose API has these answers, by path.
+func findingsFor(t *testing.T, rules *chain.Rules, answers map[string]any, byCause bool) []Result {
+	t.Helper()
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if answers[r.URL.Path] == nil {
 			http.NotFound(w, r)
