@@ -279,7 +279,7 @@ func liveOnAnyLink(t *testing.T, seed uint64) {
 	slowest[changed] = simnet.Bandwidth{Up: min(next.Up, slowest[changed].Up), Down: min(next.Down, slowest[changed].Down)}
 	l.bandwidth[changed] = next
 	l.Nodes[changed].Machine.SetBandwidth(next)
-	limit := lifeSlack + 5*slowestPath(size, slowest, source.Index, validators)/2
+	limit := lifeSlack + 5*slowestPath(size, slowest, source.Index, validators)/2 + fullUplink(size, slowest, source.Index)
 	for _, n := range l.Nodes {
 		l.awaitRecords(n, txs, began.Add(2*limit))
 	}
@@ -317,6 +317,20 @@ func slowestPath(bytes int, bandwidth []simnet.Bandwidth, source, validators int
 		}
 	}
 	return out + time.Duration(validators)*between + in
+}
+
+// fullUplink returns how long the slowest uplink needs to relay the bytes once. The answers to pings wait behind them, so
+// the peers' windows are at their smallest meanwhile, however fast the downlink is.
+func fullUplink(bytes int, bandwidth []simnet.Bandwidth, source int) (longest time.Duration) {
+	if len(bandwidth) < 3 { // Nobody has a peer to relay to.
+		return 0
+	}
+	for i, b := range bandwidth {
+		if i != source {
+			longest = max(longest, linkTime(bytes, b.Up))
+		}
+	}
+	return longest
 }
 
 func (l *links) requireWithin(what string, began time.Time, limit time.Duration) {
