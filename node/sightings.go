@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -9,7 +11,7 @@ import (
 )
 
 // findMissing sets Missing of the other validators.
-func findMissing(n *Node, validators []Validator) {
+func findMissing(n *Node, validators []Validator, lapsed []chain.Address) {
 	sightings := map[chain.Address]health.Sighting{}
 	for _, p := range n.net.Peers() {
 		sightings[n.addresses.of(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.Handshaked && p.DisconnectedAt.IsZero()}
@@ -36,6 +38,7 @@ func findMissing(n *Node, validators []Validator) {
 		}
 		seen := sightings[v.Address]
 		seen.Voted = v.LastVote
+		seen.HasLapsed = slices.Contains(lapsed, v.Address)
 		validators[i].Missing = times.WhyMissing(seen)
 	}
 }

@@ -39,7 +39,7 @@ func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, need
 		}
 	}
 	for _, one := range v.Validators {
-		isOnline[one.Address] = one.isOnline(newest)
+		isOnline[one.Address] = one.isOnline(newest, v.Rules != 0) // Every node that names its rules also sets Missing.
 	}
 	for address, power := range next {
 		if isOnline[address] {
@@ -49,9 +49,11 @@ func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, need
 	return online, chain.Quorum(next.Total())
 }
 
-// isOnline reports whether there is a sign that a validator works. newest is the last vote of any.
-func (v Validator) isOnline(newest time.Time) bool {
+// isOnline reports whether there is a sign that a validator works. newest is the last vote of any. A node that
+// setsMissing judges a connected validator better than the times can, since it knows how many decisions that has missed.
+func (v Validator) isOnline(newest time.Time, setsMissing bool) bool {
 	behind := newest.Sub(v.LastVote)
 	votes := behind <= voteSpread && time.Since(newest) < missingAfter
-	return v.Missing == "" && (votes || v.Connected && (behind <= missingAfter || v.LastVote.IsZero()))
+	keepsUp := setsMissing || behind <= missingAfter || v.LastVote.IsZero()
+	return v.Missing == "" && (votes || v.Connected && keepsUp)
 }

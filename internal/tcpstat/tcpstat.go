@@ -48,10 +48,11 @@ func Of(conn net.Conn) (counts Counts, ok bool) {
 	if simulated, ok := conn.(Simulated); ok {
 		return simulated.Counts(), true
 	}
-	if !IsAvailable(conn) {
+	socket, isSocket := conn.(syscall.Conn)
+	if !isSocket {
 		return Counts{}, false
 	}
-	raw, err := conn.(syscall.Conn).SyscallConn()
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return Counts{}, false
 	}
@@ -60,17 +61,10 @@ func Of(conn net.Conn) (counts Counts, ok bool) {
 	return counts, err == nil && errAsking == nil
 }
 
-// IsAvailable reports, without a system call, whether Of is expected to work for a connection.
+// IsAvailable reports whether Of works for a connection. Only asking the system shows that.
 func IsAvailable(conn net.Conn) bool {
-	conn = lowest(conn)
-	switch conn.(type) {
-	case Simulated:
-		return true
-	case syscall.Conn:
-		_, isTCP := conn.LocalAddr().(*net.TCPAddr)
-		return isTCP && isSupported
-	}
-	return false
+	_, ok := Of(conn)
+	return ok
 }
 
 // lowest returns the connection below all layers such as TLS.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"runtime"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestKernelTellsWrittenBytesFromConfirmedOnes(t *testing.T) {
@@ -56,5 +58,26 @@ func TestKernelTellsWrittenBytesFromConfirmedOnes(t *testing.T) {
 	}
 	if taken := await(sender, func(c Counts) bool { return c.Acknowledged > done.Acknowledged }); taken.HasSentSince(done) {
 		t.Error("a request that only the kernel has taken counts as an upload that advances")
+	}
+}
+
+func TestSystemThatLeavesTheCountsEmptyTellsNothing(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if !IsAvailable(conn) {
+		t.Error("a connection that has carried nothing yet has no counts")
+	}
+	tcpInfo = func(int, int, int) (*unix.TCPInfo, error) { return &unix.TCPInfo{State: 1}, nil }
+	defer func() { tcpInfo = unix.GetsockoptTCPInfo }()
+	if counts, ok := Of(conn); ok || IsAvailable(conn) {
+		t.Errorf("%+v pass for counts", counts)
 	}
 }

@@ -4,6 +4,4 @@ package tcpstat
 
 import "errors"
 
-const isSupported = false
-
 func ask(uintptr) (Counts, error) { return Counts{}, errors.ErrUnsupported }

@@ -97,6 +97,35 @@ func TestDeadValidatorIsNoticedOnAnIdleChain(t *testing.T) {
 	})
 }
 
+func TestConnectedValidatorIsMissingOnlyAfterTwoDecisions(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := quickConfig(4)
+		pairRules.qualify(&cfg)
+		s := newQuick(t, cfg)
+		late := s.Nodes[3]
+		s.Leave(late)
+		signer := late.useDevice(0)
+		s.Restart(late)
+		s.adopt(s.Nodes[0])
+		time.Sleep(10 * time.Second)
+		s.timeReceipts(2, time.Second)
+		time.Sleep(10 * time.Second)
+		observers := []*Node{s.Nodes[0], s.Join()} // The second has never seen that validator vote.
+		s.requireCalm(70 * time.Second)
+		signer.absent.Store(true)
+		for decision, want := range [][]chain.Address{nil, {late.address()}} {
+			s.awaitReceipt(s.Nodes[0], s.Record(0), 10*time.Second)
+			time.Sleep(5 * time.Second)
+			for _, n := range observers {
+				if got := n.missing(); !slices.Equal(got, want) {
+					t.Errorf("after %d decisions, %s misses %v, want %v", decision+1, n, got, want)
+				}
+			}
+		}
+	})
+}
+
 func TestWaitingRecordIsAnAlarmOnAnIdleChain(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {

@@ -22,6 +22,11 @@ type voteHistory struct {
 	lastVote map[chain.Address]time.Time
 	lastSeq  map[chain.Address]uint64 // the latest decision in which each has voted
 
+	// absences counts the decisions since each validator's last vote, up to countedSeq. It leaves out those of which this
+	// node has seen no votes, and those before the validator joined.
+	absences   map[chain.Address]int
+	countedSeq uint64
+
 	began      time.Time             // when the decision under way began here
 	othersVote bool                  // another validator has voted in it
 	proposals  map[uint64]chain.Vote // by round, the last counted notarization of its leader
@@ -97,6 +102,29 @@ func (f *Finalizer) noteOnline(v *chain.Vote, at time.Time) {
 		f.seen.lastVote[v.From] = at
 	}
 	f.seen.lastSeq[v.From] = max(f.seen.lastSeq[v.From], v.Seq)
+	delete(f.seen.absences, v.From)
+}
+
+// lapsed returns the validators that this node has seen miss the recent decisions. The caller holds mu.
+func (f *Finalizer) lapsed() (all []chain.Address) {
+	for a, missed := range f.seen.absences {
+		if f.seen.countedSeq > f.final.Seq { // It can still vote in that one.
+			missed--
+		}
+		if missed >= recentDecisions {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// countDecision counts each validator as absent from the decision under way, until it votes. The caller holds mu.
+func (f *Finalizer) countDecision(seq uint64) {
+	f.seen.countedSeq = seq
+	maps.DeleteFunc(f.seen.absences, func(a chain.Address, _ int) bool { return f.final.Validators[a] == 0 })
+	for a := range f.final.Validators {
+		f.seen.absences[a]++
+	}
 }
 
 // isActive reports whether a validator has voted in a recent decision. The caller holds mu.
@@ -106,6 +134,9 @@ func (f *Finalizer) isActive(a chain.Address) bool {
 
 // noteVote notes a vote that the decision under way has counted. The caller holds mu.
 func (f *Finalizer) noteVote(v *chain.Vote) {
+	if v.Seq != f.seen.countedSeq {
+		f.countDecision(v.Seq)
+	}
 	f.noteOnline(v, f.cfg.Now())
 	f.seen.othersVote = f.seen.othersVote || v.From != f.me
 	if v.Step == chain.Notarize && v.Round > 0 && v.From == f.final.Validators.Owner(v.Seq+v.Round) {

@@ -16,6 +16,7 @@ type Sighting struct {
 	Connected    time.Time // when its last connection began
 	Disconnected time.Time // when that connection ended
 	IsPeer       bool      // it is connected now, and has sent its status
+	HasLapsed    bool      // it has missed several decisions in a row
 }
 
 // Timeline has the times with which a Sighting is compared.
@@ -38,6 +39,8 @@ func (t Timeline) whyAbsent(s Sighting) string {
 	}
 	neverHeard := !s.IsPeer && s.Voted.IsZero()
 	switch {
+	case s.IsPeer && !s.HasLapsed: // A quorum can decide before the last validator has voted.
+		return ""
 	case t.NewestVote.Sub(seen) > MissingAfter, neverHeard && !t.NewestVote.IsZero() && t.Now.Sub(t.Started) > MissingAfter:
 		return fmt.Sprintf("it has not voted for %s, and others have", t.silence(s))
 	case s.Disconnected.After(s.Voted) && t.Now.Sub(s.Disconnected) > MissingAfter:

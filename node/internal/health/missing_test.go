@@ -21,9 +21,10 @@ func TestOnlyValidatorsWithSignsOfFailureAreMissing(t *testing.T) {
 		"nobody has voted":         {never, never, Sighting{}, ""},
 		"votes through others":     {ago(2), ago(2), left, ""},
 		"restarting":               {ago(50), ago(50), Sighting{Disconnected: ago(0)}, ""},
-		"back":                     {ago(50), ago(3), Sighting{IsPeer: true, Connected: ago(2)}, ""},
+		"back":                     {ago(50), ago(3), Sighting{IsPeer: true, Connected: ago(2), HasLapsed: true}, ""},
 		"stopped":                  {ago(50), ago(50), left, "disconnected 5m0s ago"},
-		"connected, but silent":    {ago(50), ago(3), connected, "not voted for 50m0s"},
+		"connected, but silent":    {ago(50), ago(3), Sighting{IsPeer: true, Connected: ago(100), HasLapsed: true}, "not voted for 50m0s"},
+		"late for one decision":    {ago(50), ago(3), connected, ""},
 		"gone before the start":    {never, ago(100), Sighting{}, "not voted for 1h40m0s"},
 	} {
 		row.peer.Voted = row.voted
@@ -46,7 +47,7 @@ func TestValidatorIsMissingIfABlockWaitsForItsVote(t *testing.T) {
 		"the block is new":   {ago(900), ago(999), ago(30), false},
 		"it has just joined": {ago(900), ago(5), ago(90), false},
 	} {
-		if got := (Timeline{Started: ago(999), Waiting: row.waiting, Now: now}).WhyMissing(Sighting{Voted: row.voted, Connected: row.connected}); (got != "") != row.missing {
+		if got := (Timeline{Started: ago(999), Waiting: row.waiting, Now: now}).WhyMissing(Sighting{Voted: row.voted, Connected: row.connected, IsPeer: true}); (got != "") != row.missing {
 			t.Errorf("%s: want missing %t, got %q", name, row.missing, got)
 		}
 	}
