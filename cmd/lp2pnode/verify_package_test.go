@@ -123,18 +123,24 @@ func readSharedVectors(t *testing.T, name string) (chains []sharedVectors) {
 	return chains
 }
 
-func TestTheJavaScriptPackageAgreesWithTheCommand(t *testing.T) {
+func needNodeJS(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skipf("NOT TESTED: %v", err)
 	}
 	t.Parallel()
-	var questions []packageQuestion
-	for _, name := range []string{"verdicts", "batches", "names", "witnesses", "predecessors"} {
+}
+
+func sharedQuestions(t *testing.T, files ...string) (questions []packageQuestion) {
+	for _, name := range files {
 		for _, c := range readSharedVectors(t, name) {
 			questions = append(questions, c.questions(t)...)
 		}
 	}
+	return questions
+}
+
+func askPackage(t *testing.T, questions []packageQuestion) []promisedVerdict {
 	var in, stderr bytes.Buffer
 	for _, q := range questions {
 		if err := json.NewEncoder(&in).Encode(q); err != nil {
@@ -149,19 +155,32 @@ func TestTheJavaScriptPackageAgreesWithTheCommand(t *testing.T) {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	answers := json.NewDecoder(bytes.NewReader(out))
-	env := []string{"HOME=" + t.TempDir(), "LP2P_API=off"}
-	results := map[record.Result]int{}
-	for _, q := range questions {
-		var got, want promisedVerdict
-		if err := answers.Decode(&got); err != nil {
+	verdicts := make([]promisedVerdict, len(questions))
+	for i := range verdicts {
+		if err := answers.Decode(&verdicts[i]); err != nil {
 			t.Fatal(err)
 		}
-		var printed, failure strings.Builder
-		run(t.Context(), append([]string{"verify", q.Receipt, "--json"}, q.flags...), env, nil, &printed, &failure)
-		if err := json.Unmarshal([]byte(printed.String()), &want); err != nil {
-			t.Errorf("%s: the command has no verdict: %s, and the package says %+v", q.name, &failure, got)
-			continue
-		}
+	}
+	return verdicts
+}
+
+func (q packageQuestion) askCommand(t *testing.T, env []string) (verdict promisedVerdict) {
+	var printed, failure strings.Builder
+	run(t.Context(), append([]string{"verify", q.Receipt, "--json"}, q.flags...), env, nil, &printed, &failure)
+	if err := json.Unmarshal([]byte(printed.String()), &verdict); err != nil {
+		verdict.Error = "the command has no verdict: " + failure.String()
+	}
+	return verdict
+}
+
+func TestTheJavaScriptPackageAgreesWithTheCommand(t *testing.T) {
+	needNodeJS(t)
+	questions := sharedQuestions(t, "verdicts", "batches", "names", "witnesses", "predecessors")
+	env := []string{"HOME=" + t.TempDir(), "LP2P_API=off"}
+	results := map[record.Result]int{}
+	for i, got := range askPackage(t, questions) {
+		q := questions[i]
+		want := q.askCommand(t, env)
 		if want.Result != record.Valid { // The package withholds what is not proved.
 			want.Transaction, want.From, want.Data = "", "", ""
 		}

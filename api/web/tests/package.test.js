@@ -79,3 +79,12 @@ test("a log that cannot be unpacked gives an error without a verdict", async () 
   await assert.rejects(verify(receiptOf(batches, "log: alone"), options), (/** @type {any} */ error) =>
     /^cannot read the file: ./.test(error.message) && !("verdict" in error));
 });
+
+test("a file that has more bytes than its size gives an error without a verdict", async () => {
+  const longer = (/** @type {Buffer} */ start) => Object.assign(new Blob([start]), { stream: () => new Blob([start, "appendix"]).stream() });
+  const wrong = { receipt: longer(receipt), genesis: longer(genesis), file: longer(file), predecessors: [longer(genesis)] };
+  for (const [name, value] of Object.entries(wrong)) {
+    const { receipt: given, ...options } = { receipt, genesis, file, [name]: value };
+    await assert.rejects(verify(given, options), { name: "RangeError", message: new RegExp(`^${name}: `) });
+  }
+});
