@@ -28,11 +28,12 @@ type access struct {
 	origin *http.CrossOriginProtection
 	cors   httpguard.Origins // whose pages are exempt from that protection
 
-	private   bool         // reading needs a token
-	readers   *token.Set   // nil without a running node
-	nodeToken string       // that of api.token, which reads also if Config.Token is another
-	dir       string       // the data directory
-	exposed   *atomic.Bool // the API has an address or a name for other machines
+	private     bool         // reading needs a token
+	readers     *token.Set   // nil without a running node
+	isEphemeral bool         // the node has no data directory
+	nodeToken   string       // that of api.token, which reads also if Config.Token is another
+	dir         string       // the data directory
+	exposed     *atomic.Bool // the API has an address or a name for other machines
 }
 
 func newAccess(cfg Config) access {
@@ -62,14 +63,19 @@ func (a *access) check(r *http.Request, who role) *problem {
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")
 	case who == reader:
-		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
-			"the token is in the file api.token of the node's data directory")
+		return newProblem(http.StatusForbidden, "a reading token does not allow this request; %s", a.whereIs("the token"))
 	case token.Of(r) == "":
-		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
-			"the token is in the file api.token of the node's data directory")
+		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; %s", a.whereIs("the token"))
 	}
-	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory",
-		cmp.Or(token.Mistake(token.Of(r)), "wrong token"))
+	return newProblem(http.StatusUnauthorized, "%s; %s", cmp.Or(token.Mistake(token.Of(r)), "wrong token"), a.whereIs("the right one"))
+}
+
+// whereIs says how the operator gets the token.
+func (a *access) whereIs(theToken string) string {
+	if a.isEphemeral {
+		return "an ephemeral node has no file api.token, so use a node with a data directory"
+	}
+	return theToken + " is in the file api.token of the node's data directory"
 }
 
 // checkOrigin refuses what a web page of another origin may not do with any token.

@@ -52,6 +52,7 @@ func callerOf(ctx context.Context) caller {
 // protect gives a the tokens of a node, and decides whether reading needs one.
 func (a *access) protect(n *node.Node, auth Auth) {
 	a.readers, a.nodeToken, a.dir = token.SetOf(n), n.APIToken(), n.Path()
+	a.isEphemeral = n.Path() == ""
 	a.private = auth != AuthOpen && (auth != AuthAuto || defaults.Closed(n.Rules().Params))
 	if a.private {
 		n.Admission().WithholdGenesis()

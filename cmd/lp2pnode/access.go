@@ -118,7 +118,11 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 		return
 	}
 	if o.publicAPI() {
-		out.printf("\nOther machines can read the web UI and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
+		needs := "the token in api.token of the data directory"
+		if o.ephemeral {
+			needs = "a node with a data directory"
+		}
+		out.printf("\nOther machines can read the web UI and the API, and submit signed transactions. Everything else needs %s.\n", needs)
 	}
 	if port := o.containerPort(); port != "" {
 		out.printf("\nTo see the chain, open the address to which port %s of this container is published, if any. docker-compose port SERVICE %[1]s prints it.\n", port)

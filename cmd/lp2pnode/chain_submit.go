@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 func newChainSubmit(c *cli) *cobra.Command {
@@ -43,7 +45,7 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 		}
 		result, err := node.SubmitBlock(ctx, raw)
 		if err != nil {
-			return adviseSubmitter(node, err)
+			return adviseSubmitter(ctx, node, err)
 		}
 		if err := show(c, printSubmittedBlock)(result, nil); err != nil {
 			return err
@@ -53,7 +55,7 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 }
 
 // adviseSubmitter says what to do if a node has not even looked at a block.
-func adviseSubmitter(node *client.Client, err error) error {
+func adviseSubmitter(ctx context.Context, node *client.Client, err error) error {
 	switch problemOf(err).Status {
 	case http.StatusMethodNotAllowed:
 		return fmt.Errorf("the node at %s runs an earlier release, which takes no blocks through its API: "+
@@ -61,6 +63,10 @@ func adviseSubmitter(node *client.Client, err error) error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		if token.Mistake(node.Token) != "" { // the error names it
 			return err
+		}
+		if status, failed := node.Status(ctx); failed == nil && strings.HasPrefix(status.Agent, p2p.EphemeralAgent) {
+			return fmt.Errorf("the node at %s is ephemeral, so it has no file with the API token that this needs: "+
+				"name a node that has a data directory with --api", node.Redacted())
 		}
 		return fmt.Errorf("the node at %s takes blocks only with its API token: "+
 			"set %s to the content of the file api.token in its data directory", node.Redacted(), tokenVariable)
