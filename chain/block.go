@@ -9,6 +9,7 @@ import (
 	"iter"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/internal/decoded"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 )
 
@@ -55,6 +56,8 @@ type Block struct {
 	Transactions []*Transaction
 
 	raw []byte
+
+	decodedMark `json:"-"`
 }
 
 // NewBlock returns a block with its canonical bytes. It does not change h:
@@ -182,6 +185,7 @@ func (r *Rules) DecodeBlockWithCache(raw []byte, cached func(id Hash) *Transacti
 	if c.err != nil {
 		return nil, c.err
 	}
+	b.decodedMark = r.mark()
 	return b, nil
 }
 
@@ -257,7 +261,9 @@ func (r *Rules) decodeNext(s *canonical.Scanner, raw []byte, cached func(Hash) *
 		t.id = sha256.Sum256(t.raw)
 	}
 	var c checker
-	_ = r.verifySize(&c, t.raw) && r.verifyFields(&c, t)
+	if r.verifySize(&c, t.raw) && r.verifyFields(&c, t) {
+		t.decodedMark = r.mark()
+	}
 	return t, c.err
 }
 
@@ -300,6 +306,8 @@ type CompactBlock struct {
 	raw     []byte
 	txs     []*Transaction  // nil where one is missing
 	indexes map[ShortID]int // of txs
+
+	decodedMark `json:"-"`
 }
 
 // DecodeCompactBlock reads a compact block and applies the rules for its header that need no
@@ -313,7 +321,7 @@ func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 	if from < 0 || to < from+len(beforeIDs) {
 		return nil, Invalid(RuleForm, "a compact block", `no "tx_ids" before "tx_root"`)
 	}
-	b := &CompactBlock{raw: raw}
+	b := &CompactBlock{raw: raw, decodedMark: r.mark()}
 	if !r.decodeHeader(&c, &b.Header, bytes.Join([][]byte{raw[:from], raw[to:]}, nil)) {
 		return nil, c.err
 	}
@@ -375,6 +383,9 @@ func (r *Rules) RebuildBlock(b *CompactBlock) (*Block, error) {
 	}
 	if !bytes.Equal(whole.Compact(), b.raw) {
 		return nil, Invalid(RuleForm, "the short ids of the block's transactions", "others")
+	}
+	if decoded.IsFor(b, r.genesis.Hash) {
+		whole.decodedMark = r.mark()
 	}
 	return whole, nil
 }

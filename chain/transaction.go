@@ -10,6 +10,7 @@ import (
 	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/internal/decoded"
 )
 
 const (
@@ -44,6 +45,20 @@ type Transaction struct {
 	raw      []byte
 	id       Hash
 	verified bool // the signature is valid on this chain; owned by the holder of the block or pool entry
+
+	decodedMark `json:"-"`
+}
+
+type decodedMark = decoded.Mark
+
+func (r *Rules) mark() decodedMark { return decoded.For((*[32]byte)(&r.genesis.Hash)) }
+
+// markVerified notes that a signature is valid on this chain, so the mark of another chain must not vouch for it.
+func (r *Rules) markVerified(t *Transaction) {
+	t.verified = true
+	if !decoded.IsFor(t, r.genesis.Hash) {
+		t.decodedMark = decodedMark{}
+	}
 }
 
 // NewTransaction returns t with its canonical bytes and id.
@@ -51,6 +66,7 @@ func NewTransaction(t Transaction) *Transaction {
 	t.raw = t.appendJSON(nil, nil)
 	t.id = sha256.Sum256(t.raw)
 	t.verified = false
+	t.decodedMark = decodedMark{}
 	return &t
 }
 
@@ -136,6 +152,9 @@ func (r *Rules) decodeTransaction(c *checker, raw []byte) *Transaction {
 		return nil
 	}
 	r.verifyFields(c, t)
+	if c.err == nil {
+		t.decodedMark = r.mark()
+	}
 	return t
 }
 
@@ -186,12 +205,14 @@ func (r *Rules) VerifyTransactions(txs []*Transaction) error {
 		if err == nil && !valid {
 			err = t.badSignature()
 		}
-		t.verified = valid
+		if valid {
+			r.markVerified(t)
+		}
 		return err
 	}
 	if r.validBySender(open) {
 		for _, t := range open {
-			t.verified = true
+			r.markVerified(t)
 		}
 		return nil
 	}
@@ -208,7 +229,7 @@ func (r *Rules) VerifyTransactions(txs []*Transaction) error {
 		if !all && !each[i] {
 			return t.badSignature()
 		}
-		t.verified = true
+		r.markVerified(t)
 	}
 	return nil
 }

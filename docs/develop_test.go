@@ -9,16 +9,22 @@ import (
 // TestCodeOnThePageIsFromTheExamples: docs/develop.md quotes programs from examples/, which
 // TestExamplesWorkOnALedgerWithAToken in deploy/system runs. That test takes the other blocks from the page.
 func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
-	page, err := os.ReadFile("develop.md")
+	requireQuotes(t, "develop.md", map[string][]string{
+		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "", "read.py"}, "js": {"", "", "read.mjs", ""},
+	})
+	requireQuotes(t, "own-chain.md", map[string][]string{"go": {"ownrule/main.go", "ownrule/main.go"}})
+}
+
+// requireQuotes takes the example of each block of a page by its language, or "" for a block that quotes none.
+func requireQuotes(t *testing.T, name string, quoted map[string][]string) {
+	page, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for language, examples := range map[string][]string{
-		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "", "read.py"}, "js": {"", "", "read.mjs", ""},
-	} {
+	for language, examples := range quoted {
 		blocks := strings.Split(string(page), "```"+language+"\n")[1:]
 		if len(blocks) != len(examples) {
-			t.Fatalf("want %d blocks of %s in docs/develop.md, got %d", len(examples), language, len(blocks))
+			t.Fatalf("want %d blocks of %s in docs/%s, got %d", len(examples), language, name, len(blocks))
 		}
 		for i, example := range examples {
 			if example == "" {
@@ -30,7 +36,7 @@ func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 			}
 			code, _, _ := strings.Cut(blocks[i], "```")
 			if code == "" || !strings.Contains(string(program), code) {
-				t.Errorf("block %d of %s in docs/develop.md is not in examples/%s: copy it into the page again", i+1, language, example)
+				t.Errorf("block %d of %s in docs/%s is not in examples/%s: copy it into the page again", i+1, language, name, example)
 			}
 		}
 	}

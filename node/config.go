@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"crypto"
 	"fmt"
@@ -63,6 +64,15 @@ type Config struct {
 	// Trust is the hash of a final block, or zero. The node follows only a chain that has this
 	// block, so that keys of former validators cannot mislead it (protocol §12.7).
 	Trust chain.Hash
+
+	// CheckHeader and CheckTransaction add your own rules to the validator, on a mined chain of your own that has no
+	// validators. An error refuses the block or transaction under the rule "own". height is that of the transaction's
+	// block, or the next one for the mempool. Stored blocks are not checked again.
+	//
+	// The rules are a soft fork that every node should run, so a node that has any ignores ShareGenesis. The functions must
+	// be quick and safe for concurrent use, depend only on their arguments, and not call the node. See docs/own-chain.md.
+	CheckHeader      func(chain.Header) error
+	CheckTransaction func(t chain.Transaction, height uint64) error
 
 	Mine         bool
 	MineEmpty    bool          // also mine blocks without transactions
@@ -192,7 +202,22 @@ func validate(cfg Config) (settings, error) {
 	if most := ledger.MaxPace(&s.Params); s.Pace < 0 || s.Pace > most {
 		return s, fmt.Errorf("pace: want at most %s, which is five slots of chain %q, got %s: validators would take a longer wait for censorship", most, s.Params.ChainID, s.Pace)
 	}
-	return s, s.checkMining()
+	return s, cmp.Or(s.checkOwnRules(), s.checkMining())
+}
+
+func (s *settings) hasOwnRules() bool { return s.CheckHeader != nil || s.CheckTransaction != nil }
+
+func (s *settings) checkOwnRules() error {
+	const advice = "create a mined chain with lp2pnode genesis new, or put the rules into an application (package node/app) on a chain with validators"
+	switch {
+	case !s.hasOwnRules():
+		return nil
+	case s.Params.Validators != nil:
+		return fmt.Errorf("own rules: chain %q has validators, whose final blocks no node may refuse: %s", s.Params.ChainID, advice)
+	case bytes.Equal(s.Params.Canonical(), LANParams().Canonical()):
+		return fmt.Errorf("own rules: every plain node on the LAN joins the built-in chain %q: %s", s.Params.ChainID, advice)
+	}
+	return nil
 }
 
 func (s *settings) setDefaults() {
@@ -203,6 +228,7 @@ func (s *settings) setDefaults() {
 		s.Now = time.Now
 	}
 	s.Logger = cmp.Or(s.Logger, slog.New(slog.DiscardHandler))
+	s.ShareGenesis = s.ShareGenesis && !s.hasOwnRules()
 	s.MinFree = cmp.Or(s.MinFree, DefaultMinFree)
 	s.Agent = cmp.Or(s.Agent, "lp2pnode")
 	s.dir = cmp.Or(s.DataDir, "/lp2pnode")

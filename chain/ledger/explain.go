@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,7 +46,21 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 	if early {
 		results = append(results, chain.RuleResult{Rule: chain.RuleTimestamp, Want: fmt.Sprintf("at most %d ms ahead of this clock", l.rules.Params.MaxAheadMS()), Got: "more: it is accepted later"})
 	}
-	return results, err
+	if err != nil || !areAllOK(results) {
+		return results, err
+	}
+	b, err := l.rules.DecodeBlock(raw)
+	if err != nil {
+		return results, err
+	}
+	if isStored, err := l.Has(b.Hash); isStored || err != nil {
+		return results, err
+	}
+	return explainOwn(results, l.own.checkBlock(b))
+}
+
+func areAllOK(results []chain.RuleResult) bool {
+	return !slices.ContainsFunc(results, func(r chain.RuleResult) bool { return !r.OK })
 }
 
 // explainer finds the accounts on which Explain runs the rules.
@@ -92,7 +107,8 @@ func (e explainer) explainTransaction(raw []byte) ([]chain.RuleResult, error) {
 	}
 	b, at, err := findTransaction(e.ledger.store, t.ID())
 	if errors.Is(err, store.ErrNotFound) {
-		return e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
+		results, err := e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
+		return explainOwn(results, cmp.Or(err, e.ledger.txs.checkOwn(chain.Source{}, t)))
 	}
 	if err != nil {
 		return nil, err

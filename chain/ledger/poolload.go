@@ -58,6 +58,9 @@ func (p *Transactions) restore(row store.Pending) error {
 	var added mempool.Added
 	t, err := p.ledger.rules.DecodeTransaction(row.Raw)
 	if err == nil {
+		err = p.checkOwn(row.Source, t)
+	}
+	if err == nil {
 		var account chain.Account
 		if account, err = p.ledger.accounts.get(t.From); err != nil {
 			return fmt.Errorf("read account %s: %w", t.From, err)

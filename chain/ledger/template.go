@@ -57,6 +57,9 @@ func (l *Ledger) DraftAt(miner chain.Address, note string, now time.Time) (*chai
 }
 
 func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft bool) (*chain.Block, <-chan struct{}, error) {
+	if miner == "" && !l.rules.Params.ByTurns() {
+		return nil, nil, errors.New("the miner of a template is empty: pass the address that gets the reward, such as the node's id")
+	}
 	if err := l.templates.initZeroFeeBudget(); err != nil {
 		return nil, nil, err
 	}
@@ -109,13 +112,23 @@ func (t *templates) choose(h *chain.Header, space int) ([]*chain.Transaction, er
 	if isLast, err := l.awaitsLastBlock(); isLast || err != nil {
 		return nil, err // A receipt needs a certificate above its block, so the last block has to be empty.
 	}
-	return l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
+	limits := mempool.TemplateLimits{
 		Bytes:          uint64(max(space, 0)),
 		ZeroFeeBytes:   t.zeroFee.at(h.Timestamp),
 		OnlyOrdersPass: t.limits.limitsRecords(),
 		Miner:          h.Miner,
 		Reward:         l.rules.Params.RewardAt(h.Height),
-	})
+	}
+	for {
+		txs, err := l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), limits)
+		if err != nil {
+			return nil, err
+		}
+		hasDropped, err := l.txs.dropRefused(txs, h.Height)
+		if !hasDropped || err != nil {
+			return txs, err
+		}
+	}
 }
 
 // nextTurn plans a miner's next block on the tip. With mu held.

@@ -3,6 +3,7 @@ package mempool
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
@@ -12,6 +13,8 @@ import (
 type wires struct {
 	// DropAll empties the Pool, and returns the ids of the transactions that it had.
 	DropAll func() []chain.Hash
+	// DropInvalid removes a transaction that Select has returned, and returns all that were removed, as Expire does.
+	DropInvalid func(id chain.Hash, why error, now time.Time) []*chain.Transaction
 }
 
 type wired = wiring.Wires[wires]

@@ -128,6 +128,7 @@ func New(cfg Config) *Pool {
 		},
 	}
 	wiring.Of(&p.wired).DropAll = p.dropAll
+	wiring.Of(&p.wired).DropInvalid = p.dropInvalid
 	return p
 }
 

@@ -2,6 +2,7 @@ package mempool
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -167,4 +168,17 @@ func (t *template) add(entries []*entry, paid, priority bool) (all bool, err err
 		t.misses = 0
 	}
 	return true, nil
+}
+
+// dropInvalid removes a transaction that its caller will not put into a block.
+func (p *Pool) dropInvalid(id chain.Hash, why error, now time.Time) []*chain.Transaction {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e := p.ids[id]
+	if e == nil {
+		return nil
+	}
+	p.unlink(e)
+	p.refresh(e.sender)
+	return append(p.noteRemoved([]*entry{e}, Removal{Reason: RemovedInvalid, Why: why.Error()}), p.enforceLimits(false, now)...)
 }

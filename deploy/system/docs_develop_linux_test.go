@@ -45,6 +45,18 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 		p.recordThroughGateway()
 		p.stop()
 	})
+	t.Run("development chain", func(t *testing.T) {
+		p := &programmer{reader: newReader(t), programs: programs, isMined: true}
+		commands := documentedCommands(t, developPage)
+		p.output(commands[0].line)
+		p.node = p.launch(commands[1].line)
+		nodetest.Await(t, "the node", func() bool { return p.status("").PeerID != "" })
+		p.output("lp2pnode key new --no-passphrase && touch receipt.json")
+		p.recordThroughGateway()
+		p.expect("! lp2pnode chain mine | lp2pnode chain submit 2>&1", "is ephemeral")
+		p.expect("! lp2pnode token add app 2>&1", "ephemeral")
+		p.stop()
+	})
 	t.Run("test ledger", func(t *testing.T) {
 		p := &programmer{reader: newReader(t), programs: programs}
 		p.startTestLedger()
@@ -128,7 +140,7 @@ func (p *programmer) startTestLedger() {
 		switch {
 		case strings.HasPrefix(c.line, "lp2pnode key new admin"):
 			admin = p.expect(c.line, `12D3KooW\w+`)
-		case strings.HasPrefix(c.line, "lp2pnode genesis"):
+		case strings.HasPrefix(c.line, "lp2pnode genesis new genesis.json"):
 			p.output(strings.NewReplacer("ADMIN", admin, "--interval 1s", "--interval 100ms").Replace(c.line))
 		case strings.Contains(c.line, "~/test"):
 			p.node = p.launch(c.line)
@@ -149,7 +161,7 @@ func (p *programmer) commands() (preparation, examples []string) {
 		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
 		case has("go mod "):
 			next = &examples
-		case has("~/test"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
+		case has("~/test"), has("dev.json"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
 		default:
 			*next = append(*next, c.line)
 		}

@@ -1,0 +1,111 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// withOwnRules refuses the text "bad" in each header, and in transactions from height 2 on.
+func withOwnRules(cfg node.Config) node.Config {
+	cfg.CheckHeader = func(h chain.Header) error {
+		if h.Data == "bad" {
+			return fmt.Errorf("a bad text: %w", chain.ErrKnown) // The node must not act on what this wraps.
+		}
+		return nil
+	}
+	cfg.CheckTransaction = func(t chain.Transaction, height uint64) error {
+		if t.Data == "bad" && height >= 2 {
+			return errors.New("a bad text")
+		}
+		return nil
+	}
+	return cfg
+}
+
+func nextBlock(t *testing.T, n *nodetest.Node, text string, txs ...*chain.Transaction) *chain.Block {
+	tip := n.Ledger().Tip()
+	h := tip.NextHeader(chain.Address(n.ID()), text, tip.Tip.Timestamp+1)
+	h.TxCount, h.TxRoot = chain.TxSummary(txs)
+	return chain.NewBlock(sealed(t, h), txs)
+}
+
+func requireOwnRule(t *testing.T, err error) {
+	t.Helper()
+	broken, ok := errors.AsType[*chain.RuleError](err)
+	if !ok || broken.Rule != "own" || !strings.Contains(broken.Got, "a bad text") || errors.Is(err, chain.ErrKnown) {
+		t.Errorf("want the rule own with its reason, got %v", err)
+	}
+}
+
+func TestOwnRuleBeginsAtItsHeightAndLeavesNoTemplateStuck(t *testing.T) {
+	t.Parallel()
+	ctx, n := t.Context(), nodetest.Start(t, withOwnRules(nodetest.Config()))
+	sign := func(text string, key byte) *chain.Transaction {
+		return n.Rules().Sign(chain.Transaction{Data: text}, bytes.Repeat([]byte{key}, 32))
+	}
+	early, good, late := sign("bad", 1), sign("good", 2), sign("bad", 3)
+	if err := errors.Join(append(n.SubmitTransactions(ctx, early, good), n.SubmitBlock(ctx, nextBlock(t, n, "", sign("bad", 4))))...); err != nil {
+		t.Fatal(err)
+	}
+	requireOwnRule(t, n.SubmitTransaction(ctx, late))
+	requireOwnRule(t, n.SubmitBlock(ctx, nextBlock(t, n, "", early)))
+	requireOwnRule(t, n.SubmitBlock(ctx, nextBlock(t, n, "bad")))
+	for _, raw := range [][]byte{late.Raw(), nextBlock(t, n, "bad").Raw()} {
+		if results, err := n.Ledger().Explain(raw); err != nil || results[len(results)-1].Rule != "own" {
+			t.Errorf("want an explanation that ends with the rule own, got %v, %v", results, err)
+		}
+	}
+	answer, err := api.New(n.Node, api.Config{Token: n.APIToken()}).Client().SubmitBlock(ctx, nextBlock(t, n, "bad").Raw())
+	if err != nil || answer.Rule != "own" || !strings.Contains(answer.Detail, "a bad text") {
+		t.Errorf("the API answers %+v, %v", answer, err)
+	}
+	template, _, err := n.Ledger().Template(chain.Address(n.ID()), "")
+	if err != nil || len(template.Transactions) != 1 || template.Transactions[0].ID() != good.ID() {
+		t.Fatalf("want a template with only the good transaction, got %+v, %v", template, err)
+	}
+	if removal, _ := n.Ledger().Pool().Removal(early.ID()); !strings.Contains(removal.Why, "rule own") {
+		t.Errorf("want the waiting transaction dropped, got %+v", removal)
+	}
+}
+
+func TestOwnRulesApplyToImportsButNotToStoredBlocks(t *testing.T) {
+	t.Parallel()
+	cfg := nodetest.Config()
+	empty := nodetest.Start(t, withOwnRules(cfg))
+	cfg.FS = vfs.NewMem()
+	cfg.DataDir = "/data"
+	n := nodetest.Start(t, cfg)
+	old := nextBlock(t, n, "bad")
+	if err := n.SubmitBlock(t.Context(), old); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	n = nodetest.Start(t, withOwnRules(cfg))
+	if err := errors.Join(n.SubmitBlock(t.Context(), old), n.SubmitBlock(t.Context(), nextBlock(t, n, "good"))); err != nil {
+		t.Error(err)
+	}
+	_, err := empty.Ledger().Import(t.Context(), strings.NewReader(fmt.Sprintf("%s\n%s\n", n.Rules().Genesis().Raw(), old.Raw())), nil)
+	requireOwnRule(t, err)
+}
+
+func TestOwnRulesNeedAMinedChainOfOnesOwn(t *testing.T) {
+	withValidator := nodetest.Config().Params
+	withValidator.Validators = chain.Validators{chain.AddressOf(bytes.Repeat([]byte{1}, 32)): 1}
+	for _, params := range []chain.Params{{}, node.LANParams(), withValidator} {
+		cfg := withOwnRules(nodetest.Config())
+		cfg.Params = params
+		if _, err := node.Open(cfg); err == nil || !strings.Contains(err.Error(), "node/app") {
+			t.Errorf("chain %q: want a refusal that names node/app, got %v", params.ChainID, err)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// softFork starts a plain node 0, two nodes with a rule, and a plain node 3 that cannot reach the first.
+func softFork(t *testing.T) *Sim {
+	s := topology{nodes: 4, reaches: func(low, high int) bool { return high-low < 3 }}.start(t, 1)
+	for _, n := range s.Nodes[1:3] {
+		s.Leave(n)
+		n.configure = func(cfg *node.Config) {
+			cfg.CheckTransaction = func(tx chain.Transaction, _ uint64) error {
+				switch tx.Data {
+				case "bad":
+					return errors.New("a bad text")
+				case "panic":
+					panic("a bug")
+				}
+				return nil
+			}
+		}
+		s.Restart(n)
+	}
+	time.Sleep(30 * time.Second)
+	return s
+}
+
+func blames(n *Node) bool {
+	return slices.ContainsFunc(n.Network().EventCounts(), func(e reputation.EventCount) bool {
+		return e.Event == reputation.EventPenalized || e.Event == reputation.EventPaused
+	})
+}
+
+func TestNodesWithARuleKeepTheirChainBesideMoreWork(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := softFork(t)
+		plain, ruled := s.Nodes[0], s.Nodes[1:3]
+		s.mineWith(plain, []*chain.Transaction{s.sign(unsignedRecord(1, "bad"))})
+		bad := plain.Ledger().Tip().Tip.Hash
+		time.Sleep(time.Second)
+		if !blames(ruled[0]) {
+			t.Error("the sender of the block has no penalty")
+		}
+		for range 20 {
+			s.Mine(plain, 0)
+		}
+		for _, miner := range slices.Repeat(ruled, 2) {
+			own := s.Mine(miner, 0)
+			time.Sleep(time.Minute)
+			for _, n := range s.Nodes[1:] {
+				if n.Ledger().Tip().Tip.Hash != own.Hash || must(n.Ledger().Has(bad)) || n.Network().Sync().MustCatchUp() {
+					t.Fatalf("%s is at height %d instead of %d, with %+v", n, n.Ledger().Tip().Tip.Height, own.Height, n.Network().Sync())
+				}
+			}
+			must(miner.Network().Unban(plain.id)) // so that it meets the heavier chain again
+			s.Leave(miner)
+			s.Restart(miner)
+		}
+	})
+}
+
+func TestLooseTransactionsAndPanicsOfARuleBlameNoPeer(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := softFork(t)
+		var txs []*chain.Transaction
+		for key, text := range []string{"panic", "bad", "good"} {
+			txs = append(txs, s.sign(unsignedRecord(uint64(key), text)))
+		}
+		must(0, errors.Join(s.Nodes[0].Node.SubmitTransactions(t.Context(), txs...)...))
+		time.Sleep(time.Minute)
+		s.mineWith(s.Nodes[0], txs[:1])
+		time.Sleep(time.Minute)
+		for _, n := range s.Nodes[1:] {
+			if blames(n) || n.Ledger().Tip().Tip.Height > 0 || !slices.Equal(n.Ledger().Pool().IDs(), []chain.Hash{txs[2].ID()}) {
+				t.Errorf("%s is at height %d with %d transactions, after %+v", n, n.Ledger().Tip().Tip.Height, n.Ledger().Pool().Len(), n.Network().EventCounts())
+			}
+		}
+	})
+}
