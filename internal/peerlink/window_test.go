@@ -201,3 +201,16 @@ func TestWindowKeepsItsInvariants(t *testing.T) {
 		}
 	}
 }
+
+func TestLinkIsNotClearWhileARequestWouldWaitInThisNode(t *testing.T) {
+	w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
+	w.queued = 200_000
+	w.answer(w.addPing(now), now.Add(time.Millisecond))
+	if w.isClear(now, now.Add(time.Second)) {
+		t.Error("a prompt round trip hides the data that yamux has not written")
+	}
+	w.wrote(200_000)
+	if !w.isClear(now, now.Add(time.Second)) {
+		t.Error("the link is not clear once that data is written")
+	}
+}
