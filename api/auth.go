@@ -63,19 +63,22 @@ func (a *access) check(r *http.Request, who role) *problem {
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")
 	case who == reader:
-		return newProblem(http.StatusForbidden, "a reading token does not allow this request; %s", a.whereIs("the token"))
+		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
+			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
 	case token.Of(r) == "":
-		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; %s", a.whereIs("the token"))
+		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
+			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
 	}
-	return newProblem(http.StatusUnauthorized, "%s; %s", cmp.Or(token.Mistake(token.Of(r)), "wrong token"), a.whereIs("the right one"))
+	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory%s",
+		cmp.Or(token.Mistake(token.Of(r)), "wrong token"), a.unlessEphemeral())
 }
 
-// whereIs says how the operator gets the token.
-func (a *access) whereIs(theToken string) string {
-	if a.isEphemeral {
-		return "an ephemeral node has no file api.token, so use a node with a data directory"
+// unlessEphemeral completes the advice about api.token for a node that has no such file.
+func (a *access) unlessEphemeral() string {
+	if !a.isEphemeral {
+		return ""
 	}
-	return theToken + " is in the file api.token of the node's data directory"
+	return ", but this node is ephemeral: unless its program has given you a token, use a node with a data directory"
 }
 
 // checkOrigin refuses what a web page of another origin may not do with any token.

@@ -75,7 +75,7 @@ func NewBlock(h Header, txs []*Transaction) *Block {
 		}
 		raw = append(raw, t.raw...)
 	}
-	return &Block{Header: h, Transactions: txs, raw: append(raw, empty[end:]...)}
+	return &Block{Header: h, Transactions: txs, raw: append(raw, empty[end:]...), decodedMark: decoded.None()}
 }
 
 // Origin is how a block or transaction reached this node.

@@ -56,8 +56,8 @@ func (r *Rules) mark() decodedMark { return decoded.For((*[32]byte)(&r.genesis.H
 // markVerified notes that a signature is valid on this chain, so the mark of another chain must not vouch for it.
 func (r *Rules) markVerified(t *Transaction) {
 	t.verified = true
-	if !decoded.IsFor(t, r.genesis.Hash) {
-		t.decodedMark = decodedMark{}
+	if decoded.IsForeign(t, r.genesis.Hash) {
+		t.decodedMark = decoded.None()
 	}
 }
 
@@ -66,7 +66,7 @@ func NewTransaction(t Transaction) *Transaction {
 	t.raw = t.appendJSON(nil, nil)
 	t.id = sha256.Sum256(t.raw)
 	t.verified = false
-	t.decodedMark = decodedMark{}
+	t.decodedMark = decoded.None()
 	return &t
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -156,5 +157,13 @@ func TestWhateverAProgramAddsAnotherNodeAcceptsToo(t *testing.T) {
 	}
 	if min(accepted, refused) < 100 || n.Ledger().Tip().Tip != peer.Ledger().Tip().Tip {
 		t.Errorf("want one tip and many of each outcome, got %d accepted and %d refused", accepted, refused)
+	}
+}
+
+func TestDecodedValueEqualsTheBuiltOne(t *testing.T) {
+	n := nodetest.Start(t, nodetest.Config())
+	built := nextBlock(t, n, "", n.Rules().Sign(chain.Transaction{Data: "20.5"}, make([]byte, 32)))
+	if read, err := n.Rules().DecodeBlock(built.Raw()); err != nil || !reflect.DeepEqual(read, built) {
+		t.Errorf("want %+v, got %+v, %v", built, read, err)
 	}
 }

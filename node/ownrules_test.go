@@ -57,6 +57,9 @@ func TestOwnRuleBeginsAtItsHeightAndLeavesNoTemplateStuck(t *testing.T) {
 	if err := errors.Join(append(n.SubmitTransactions(ctx, early, good), n.SubmitBlock(ctx, nextBlock(t, n, "", sign("bad", 4))))...); err != nil {
 		t.Fatal(err)
 	}
+	if err := n.SubmitTransaction(ctx, sign("bad", 4)); err == nil || errors.Is(err, chain.ErrInvalid) {
+		t.Errorf("want a transaction of block 1 refused for its nonce, which lets the API find it, got %v", err)
+	}
 	requireOwnRule(t, n.SubmitTransaction(ctx, late))
 	requireOwnRule(t, n.SubmitBlock(ctx, nextBlock(t, n, "", early)))
 	requireOwnRule(t, n.SubmitBlock(ctx, nextBlock(t, n, "bad")))

@@ -58,6 +58,11 @@ jobs:
         with: {node-version: "24.22.2"}
       - run: go test ./...
         env: {LP2P_TEST: slow}
+      # Only Node.js 20 and earlier ignore what follows a gzip file, which the package has to notice by itself.
+      - uses: actions/setup-node@v6
+        with: {node-version: "20.20.2"}
+      - run: go test -count=1 ./cmd/lp2pnode -run JavaScriptPackage
+        env: {LP2P_TEST: processes}
 
   vulnerabilities:
     runs-on: ubuntu-24.04

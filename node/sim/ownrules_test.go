@@ -89,3 +89,27 @@ func TestLooseTransactionsAndPanicsOfARuleBlameNoPeer(t *testing.T) {
 		}
 	})
 }
+
+func TestChainThatMakesARulePanicHidesNoLighterOne(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := softFork(t)
+		late := s.Nodes[2]
+		s.Leave(late)
+		s.mineWith(s.Nodes[0], []*chain.Transaction{s.sign(unsignedRecord(1, "panic"))})
+		for range 40 {
+			s.Mine(s.Nodes[0], 0)
+		}
+		for range 20 {
+			s.Mine(s.Nodes[1], 0)
+		}
+		time.Sleep(time.Minute)
+		s.Restart(late)
+		s.await("the lighter chain", time.Minute, func() bool {
+			return late.Ledger().Tip().Tip.Height == 20 && !late.Network().Sync().MustCatchUp()
+		})
+		if blames(late) {
+			t.Errorf("it blames a peer: %+v", late.Network().EventCounts())
+		}
+	})
+}
