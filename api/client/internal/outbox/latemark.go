@@ -78,6 +78,7 @@ func (o *Outbox) SaveMark() {
 // markSave is one run of SaveMark.
 type markSave struct {
 	box      *Outbox
+	disk     safefile.Disk
 	old, new Mark
 	path     string // of the staged file
 }
@@ -91,7 +92,7 @@ func (o *Outbox) beginSave() (_ markSave, isDue bool) {
 		o.late.timer = nil
 	}
 	o.late.staged = markName + "." + rand.Text() + safefile.ReplaceSuffix
-	s := markSave{box: o, old: o.stored, new: o.Mark(), path: filepath.Join(o.dir, o.late.staged)}
+	s := markSave{box: o, disk: safefile.OS{}, old: o.stored, new: o.Mark(), path: filepath.Join(o.dir, o.late.staged)}
 	return s, s.new != s.old
 }
 
@@ -99,15 +100,17 @@ func (o *Outbox) beginSave() (_ markSave, isDue bool) {
 // a staged file that the next Lock of any release removes. A crash before the directory is synced leaves either mark
 // with all batches. A later one leaves batches that the new mark hides, and that go with the next mark.
 func (s markSave) steps() []func() error {
-	return []func() error{s.stage, s.replace, s.box.syncDir, s.removeBatches}
+	return []func() error{s.stage, s.replace, s.syncName, s.removeBatches}
 }
+
+func (s markSave) syncName() error { return s.disk.SyncName(s.path) }
 
 func (s markSave) stage() error {
 	raw, err := json.Marshal(s.new)
 	if err != nil {
 		return err
 	}
-	f, err := safefile.OS{}.Create(s.path)
+	f, err := s.disk.Create(s.path)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // settleLater returns the outbox of a server that has sent the nonces 0 to 2, and has seen the first two settled.
@@ -107,6 +109,76 @@ func TestCrashAfterEachStepOfALateMarkKeepsThePendingRecord(t *testing.T) {
 			}
 			wantOnDisk(t, crashed, 3, 0)
 		}
+	})
+}
+
+// syncWatcher knows what a power cut could leave of the mark.
+type syncWatcher struct {
+	safefile.OS
+	isContentSynced bool
+	durable         []byte // the mark when its directory was last synced
+}
+
+type watchedFile struct {
+	safefile.File
+	disk *syncWatcher
+}
+
+func (f watchedFile) Write(p []byte) (int, error) {
+	f.disk.isContentSynced = false
+	return f.File.Write(p)
+}
+
+func (f watchedFile) Sync() error {
+	f.disk.isContentSynced = true
+	return nil
+}
+
+func (w *syncWatcher) Create(path string) (safefile.File, error) {
+	f, err := w.OS.Create(path)
+	return watchedFile{f, w}, err
+}
+
+func (w *syncWatcher) SyncName(path string) error {
+	w.durable, _ = os.ReadFile(filepath.Join(filepath.Dir(path), markName))
+	return nil
+}
+
+// A power cut may keep a renaming without the file's content, or a removal without the renaming before it.
+func TestPowerCutDuringALateMarkLeavesTheMarkOrItsBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := settleLater(t)
+		s, _ := o.beginSave()
+		disk := &syncWatcher{}
+		s.disk = disk
+		for i, step := range s.steps() {
+			crashed := t.TempDir()
+			if err := errors.Join(step(), os.CopyFS(crashed, os.DirFS(o.dir))); err != nil {
+				t.Fatal(err)
+			}
+			mark := filepath.Join(crashed, markName)
+			if _, err := os.Stat(mark); err == nil && !disk.isContentSynced {
+				t.Fatalf("after step %d, the mark may be empty", i)
+			}
+			if disk.durable == nil {
+				_ = os.Remove(mark)
+				wantOnDisk(t, crashed, 0, 3)
+			}
+		}
+		wantOnDisk(t, o.dir, 2, 1)
+	})
+}
+
+func TestLateMarkLeavesTheMarkOfAnotherProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := settleLater(t)
+		s, _ := o.beginSave()
+		other := New(o.dir, o.rules)
+		under(t, other, func() error { return other.Prune(Mark{Nonce: 3}) })
+		if err := errors.Join(s.stage(), s.replace()); !errors.Is(err, errOvertaken) {
+			t.Errorf("want the save overtaken, got %v", err)
+		}
+		wantOnDisk(t, o.dir, 3, 0)
 	})
 }
 
