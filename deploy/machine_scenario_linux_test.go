@@ -164,6 +164,7 @@ func (s *scenario) restoreInPlace() {
 	process := s.run("systemctl show -P MainPID " + north)
 	other := s.run("lp2pnode-backup restic snapshots --no-lock --json --tag service=" + second + " | jq -j '.[0].short_id'")
 	s.refuse("lp2pnode-backup restore lp2pnode "+other, "names another chain")
+	s.run(manualBlocks(s.t, "backups.md", "Test a backup", 2)[0], "can restore lp2pnode up to block")
 	s.run("systemctl show -P MainPID "+north, "^"+process+"$")
 	s.run(manualBlocks(s.t, "backups.md", "Restore a nightly backup", 1)[0] + "systemctl is-active " + north)
 	s.wantRecords(north)
@@ -193,7 +194,7 @@ func (s *scenario) loseDisk() {
 	s.do("up")
 	blocks := manualBlocks(s.t, "backups.md", "Restore after the loss of a disk", 2)
 	printed := s.run(blocks[0], "It is stopped")
-	s.run(strings.Replace(regexp.MustCompile(`install -m .*`).FindString(printed), "YOUR-COPY-OF-node.key", "node.key.copy", 1))
+	s.run(strings.Replace(regexp.MustCompile(`install -m .*node.key`).FindString(printed), "YOUR-COPY-OF-node.key", "node.key.copy", 1))
 	s.run(blocks[1])
 	s.wantRecords(north, second)
 	s.record(north, "after the restore") // This needs the restored validator's vote, and its writer's key.

@@ -2,8 +2,10 @@ package node
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 
@@ -48,5 +50,9 @@ func (n *Node) lacksVotedBlock() string {
 	} else if err != nil {
 		return "" // the damage is reported
 	}
-	return fmt.Sprintf("its votes name block %d as final, which its store does not have", voted.Height)
+	why := fmt.Sprintf("its votes name block %d as final, which its store does not have", voted.Height)
+	if replaced := datadir.ReplacedDatabases(n.cfg.FS, n.cfg.dir); len(replaced) > 0 {
+		why += ", but which may be in " + strings.Join(replaced, " or ") + " in its data directory"
+	}
+	return why
 }

@@ -100,7 +100,7 @@ func lineAt(raw []byte, number int) []byte {
 
 // lineOf returns the first line that begins with a key, or 1.
 func lineOf(raw []byte, key string) int {
-	at := regexp.MustCompile(`(?m)^[\t ["']*` + regexp.QuoteMeta(key) + `\b`).FindIndex(raw)
+	at := regexp.MustCompile(`(?m)^[\t ["']*` + regexp.QuoteMeta(key) + `([^\w-]|$)`).FindIndex(raw)
 	if at == nil {
 		return 1
 	}

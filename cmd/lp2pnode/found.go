@@ -17,8 +17,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
+	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -143,7 +145,8 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 		// Without --confirm, a ceremony may end without a node, so several on one machine can have the same address.
 		isCeremony := cmd.Name() == "found" || founding.IsToken(args[0])
 		if !isCeremony || f.Changed("confirm") {
-			defer p.openEarlyAPI(ctx)()
+			p.openEarlyAPI(ctx)
+			defer p.closeEarlyAPI()
 		}
 		return run(ctx, args)
 	}))
@@ -386,12 +389,16 @@ func (p *participant) review(ctx context.Context, s *founding.State) error {
 	return err
 }
 
-// nameAfterFounding gives a node without a name that of the organisation that has founded its chain.
-func (o *options) nameAfterFounding() {
+// nameAfterOrganisation gives a node without a name that of the organisation for which it has founded or joined its chain.
+func (o *options) nameAfterOrganisation() {
 	if o.given("name") || o.ephemeral || o.node.DataDir == "" {
 		return
 	}
-	if s, _ := founding.Load(vfs.Default, o.node.DataDir); s != nil && o.setName(s.Own.Organisation) == nil { // the start reports damage
-		o.values["name"] = value{o.name, fromDefault, founding.FileName}
+	name := value{cmp.Or(o.applicantName, applicant.SavedName(vfs.Default, o.node.DataDir)), fromDefault, datadir.OrganisationName}
+	if s, _ := founding.Load(vfs.Default, o.node.DataDir); s != nil && name.text == "" { // the start reports damage
+		name = value{s.Own.Organisation, fromDefault, founding.FileName}
+	}
+	if name.text != "" && o.setName(name.text) == nil {
+		o.values["name"] = name
 	}
 }

@@ -235,7 +235,7 @@ func (o *options) switchCommand() func(address string, genesis chain.Hash) strin
 		case row.name == "bootstrap", row.name == "data-dir", o.ephemeral && v.text == ephemeralAPI:
 		case isOfChain && v.source != fromFlag && v.text != row.def && o.given(row.name):
 			flags += " --" + row.name + "=" + row.def
-		case !isOfChain && v.source == fromFlag:
+		case !isOfChain && (v.source == fromFlag || v.source == fromDirectory): // That file stays behind.
 			flags += row.asFlag(v.text)
 		}
 	}

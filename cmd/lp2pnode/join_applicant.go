@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
@@ -15,11 +17,12 @@ import (
 // approve. It sends nothing, since a key writes only after the vote. You can repeat it.
 func (p *participant) apply(ctx context.Context, token invite.Token) error {
 	o := p.options
-	if !o.given("name") && o.setName(p.organisation) == nil {
-		o.values["name"], p.settings.flags["name"].given = value{p.organisation, fromFlag, "--name"}, &p.organisation
-	}
+	p.settings.applicantName = p.organisation
 	if err := join(ctx, p.cli, token, p.mayApply); err != nil {
 		return err
+	}
+	if err := applicant.SaveName(vfs.Default, o.node.DataDir, p.organisation); err != nil {
+		return directoryError(err)
 	}
 	o.reportActivity("preparing the keys of the organisation")
 	params, _ := chainIn(o.node.DataDir)

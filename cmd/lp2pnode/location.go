@@ -50,9 +50,10 @@ func purposeOf(cmd *cobra.Command) locate.Purpose {
 // to the settings.
 type location struct {
 	locate.Decision
-	purpose locate.Purpose
-	target  *target // nil unless the command is found or join
-	facts   machineFacts
+	purpose   locate.Purpose
+	target    *target // nil unless the command is found or join
+	facts     machineFacts
+	isDecided bool
 
 	params    *chain.Params            // replaces the built-in chain
 	admits    func(chain.Address) bool // asks the followed node whether a key may write
@@ -81,13 +82,14 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 func (c *cli) locate(ctx context.Context, p locate.Purpose, to *target) {
 	l := &c.settings.location
 	*l = location{purpose: p, target: to}
-	o, err := c.settings.options("data-dir", "ephemeral", "genesis")
+	o, err := c.settings.options(locatingSettings...)
 	if err != nil { // the command reports the error
 		return
 	}
 	l.namesake = o.missedNamesake()
 	l.facts = o.gatherFacts(ctx, p, to)
 	l.Decision = locate.Decide(l.facts.Facts, p)
+	l.isDecided = true
 	if p == toDiagnose && l.Origin == locate.FromNode {
 		// The directory of another user may be unreadable, so the node has to say which chain it has.
 		if l.params, err = l.nodeClient().Genesis(ctx); err != nil {
@@ -113,10 +115,16 @@ func (c *cli) locate(ctx context.Context, p locate.Purpose, to *target) {
 func (c *cli) locateChain(ctx context.Context, suffix string, isTarget func(dir string) bool) error {
 	c.locate(ctx, toJoin, &target{suffix, isTarget})
 	o, err := c.settings.options()
-	if err == nil {
-		*c.options = *o
+	if err != nil {
+		return err
 	}
-	return err
+	isSameAPI := o.listensLike(c.options)
+	*c.options = *o
+	if o.earlyAPI != nil && !isSameAPI { // The chain's directory has settings of its own.
+		c.closeEarlyAPI()
+		c.openEarlyAPI(ctx)
+	}
+	return nil
 }
 
 // dirSetting returns the value that replaces the default data directory, if there is one.

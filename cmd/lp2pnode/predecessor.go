@@ -7,7 +7,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
 // kindFiles is the type of a setting that names several files.
@@ -54,10 +53,7 @@ func (s *settings) cleanPaths(written []string, from source) (paths []string, _ 
 		if err != nil {
 			return nil, err
 		}
-		if from == fromFile {
-			path = userdir.ResolveFile(path, s.base)
-		}
-		paths = append(paths, path)
+		paths = append(paths, s.resolveFile(path, from))
 	}
 	return paths, nil
 }

@@ -21,17 +21,24 @@ const (
 )
 
 // openEarlyAPI opens the API's address for found and join, which have work to do before their node starts. That
-// node takes the address over. The caller must call the result.
-func (c *cli) openEarlyAPI(ctx context.Context) (closeAPI func()) {
+// node takes the address over. The caller must call closeEarlyAPI.
+func (c *cli) openEarlyAPI(ctx context.Context) {
 	// The start of the node reports an error. Until then, the command may find a better reason, such as a node
 	// that runs already.
 	address, _ := c.options.listenForProbes(ctx, slog.New(slog.DiscardHandler))
-	if address == nil {
-		return func() {}
-	}
 	c.settings.earlyAPI = address
 	c.options.earlyAPI = address
-	return address.Close
+}
+
+func (c *cli) closeEarlyAPI() {
+	if address := c.settings.earlyAPI; address != nil {
+		address.Close()
+	}
+}
+
+// listensLike reports whether two sets of options give the API the same address and certificate.
+func (o *options) listensLike(other *options) bool {
+	return o.api == other.api && o.access.certFile == other.access.certFile && o.access.keyFile == other.access.keyFile
 }
 
 // reportActivity says at /readyz what found or join is doing.

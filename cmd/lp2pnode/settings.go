@@ -53,6 +53,8 @@ type options struct {
 
 	configFile       string // --config
 	configDir        string // of the configuration file, or ""
+	directoryFile    string // the settings file of the data directory, or "" if none was read
+	applicantName    string // see settings
 	writtenDir       string // the data directory as the user has written it
 	hasEditedGenesis bool   // the data directory's genesis file is wrong, and --genesis has the original
 
@@ -310,7 +312,7 @@ func (o *options) chooseEmptyBlocks() {
 
 // combine checks and applies settings that depend on others.
 func (o *options) combine() error {
-	o.nameAfterFounding()
+	o.nameAfterOrganisation()
 	o.node.BlockData = cmp.Or(o.node.BlockData, o.name)
 	if o.ephemeral {
 		ephemeral, dir := o.values["ephemeral"], o.values["data-dir"]

@@ -102,7 +102,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	}
 	for _, p := range status.Problems {
 		if p.Code == "store_incomplete" {
-			fmt.Fprintf(c.err, "warning: %s. The recovery gives up the final blocks that this node lacks. Their records are lost, and what they superseded or withdrew is current again: repeat them afterwards\n", printable(p.Detail))
+			fmt.Fprintf(c.err, "warning: %s. Look for a copy before you adopt the file. The recovery gives up the final blocks that this node lacks. Their records are lost, and what they superseded or withdrew is current again: repeat them afterwards\n", printable(p.Detail))
 		}
 	}
 	return writeRecovery(c, f, path, status.DataDir)

@@ -120,7 +120,7 @@ func (e environment) cleanSettingPath(s string, from source) (string, error) {
 	if _, missing := os.Lstat(path); err != nil || missing == nil {
 		return path, err
 	}
-	if from != fromFile {
+	if from != fromFile && from != fromDirectory {
 		s = cmp.Or(strings.TrimRight(s, "\r\n"), s)
 	}
 	if strings.ContainsFunc(s, unicode.IsControl) {

@@ -19,9 +19,13 @@ func (u *tutorial) admitClerk(host, kind string, administrator, anna *party) {
 	u.values["north.example.org"] = host
 	defer delete(u.values, "north.example.org")
 	u.types(north, "^openssl ", "")
+	dir := u.findDirectory(north)
+	u.types(north, "^mv fullchain.pem", "")
+	settings := regexp.MustCompile("(?s)```toml\n(.*?)```").FindStringSubmatch(readPage(u.t, "consortium.md"))[1]
+	north.output("cat >>" + dir + "/lp2pnode-settings.toml <<'END'\n" + settings + "END")
 	north.killCommand()
-	north.begin(u.line("consortium", "--tls-cert"), false)
-	north.sees("To see the chain")
+	north.begin(u.line("consortium", "^lp2pnode --data-dir DIR$"), false)
+	north.sees(`(?s)settings +\S+/lp2pnode-settings.toml\n.*To see the chain`)
 
 	for _, p := range []*party{anna, administrator} {
 		printed := north.output(north.prefix + u.line("consortium", "token add "+strings.ToLower(p.name)))
@@ -29,7 +33,7 @@ func (u *tutorial) admitClerk(host, kind string, administrator, anna *party) {
 		if link == nil {
 			u.t.Fatalf("%s gets no sign-in link:\n%s", p.name, printed)
 		}
-		p.set("SSL_CERT_FILE", filepath.Join(north.dir, "fullchain.pem"))
+		p.set("SSL_CERT_FILE", filepath.Join(dir, "fullchain.pem"))
 		p.says("curl -fsS --cacert $SSL_CERT_FILE '"+link[0]+"'", 0, "<title>lp2pnode</title>")
 		p.says("lp2pnode status --api https://"+host+":9471", 1, "token")
 		u.values["=TOKEN"] = "=" + link[1]

@@ -44,8 +44,11 @@ func TestFirstHourInOneHome(t *testing.T) {
 	}
 	u.found()
 	ledger := u.useLedger()
-	u.admitClerk("localhost", "DNS", newParty(t, "administrator", t.TempDir()), newParty(t, "Anna", t.TempDir()))
+	anna := newParty(t, "Anna", t.TempDir())
+	u.admitClerk("localhost", "DNS", newParty(t, "administrator", t.TempDir()), anna)
 	u.requireLedgerAsDefault()
+	anna.says("lp2pnode record --text rebooted --key anna --receipt rebooted.json", 0, "wrote rebooted.json")
+	anna.says("lp2pnode verify rebooted.json --text rebooted --from north", 0, "(?m)^VALID")
 	u.requireClearChoices(ledger)
 	u.restoreNorth(ledger)
 	u.syncEastFromItsKey()
@@ -111,12 +114,16 @@ func (u *tutorial) useLedger() string {
 	return ledger
 }
 
-// requireLedgerAsDefault restarts north's machine with the README's plain command.
+// requireLedgerAsDefault restarts all machines with the README's plain command.
 func (u *tutorial) requireLedgerAsDefault() {
 	north := u.all[0]
-	north.killCommand()
-	north.begin("lp2pnode", false)
-	north.sees("To see the chain")
+	for _, p := range u.all {
+		p.killCommand()
+	}
+	for _, p := range u.all {
+		p.begin("lp2pnode", false)
+		p.sees(`(?s)chain +union .*To see the chain`)
+	}
 	u.types(north, "^lp2pnode status$", "chain +union")
 }
 

@@ -139,6 +139,45 @@ func TestRestoreStopsNothingUntilItHasCheckedTheBackup(t *testing.T) {
 	m.succeed("cd var/lib/lp2pnode@next; grep -q next genesis.json; grep -q lan trial.old/genesis.json; ls chain.old-*/MANIFEST-*")
 }
 
+func TestCheckOfABackupLeavesNothingAndARestoreNamesItsFiles(t *testing.T) {
+	m := newBackupMachine(t)
+	m.env = []string{"XDG_DATA_HOME=" + m.path("home")}
+	m.startService("lp2pnode", "union")
+	m.succeed(`cd var/lib/lp2pnode
+		for key in admin linked; do lp2pnode key new $key --no-passphrase --data-dir .; done
+		mv keys/linked.json $ROOT; ln -s $ROOT/linked.json keys/
+		echo 'name = "north"' >lp2pnode-settings.toml`)
+	m.succeed("lp2pnode-backup save", "has only the link keys/linked.json")
+
+	const files = "find var home -path '*/lp2pnode/[a-zA-Z]*' -prune -o -print 2>&1 | sort"
+	before := m.succeed(files)
+	m.succeed("mkdir var/lib/lp2pnode/.lp2pnode-backup-check") // as after a power cut
+	m.succeed("lp2pnode-backup check lp2pnode", "can restore lp2pnode up to block ", "only a link in place of keys/linked.json")
+	m.fail("lp2pnode-backup check lp2pnode 0123abcd", "cannot read the backup")
+	m.fail("flock lp2pnode-backup.lock lp2pnode-backup check lp2pnode", "is running")
+	id := m.snapshots("")[0]
+	m.succeed("lp2pnode-backup check lp2pnode@absent "+id, id)
+	m.write("bin/df", "#!/bin/bash\n[[ $* == *$ROOM ]] && echo 9000 || echo 100")
+	m.fail("ROOM=none lp2pnode-backup check lp2pnode", "only 100 MiB are free")
+	m.succeed("ROOM=lib/lp2pnode lp2pnode-backup check lp2pnode", "can restore")
+	m.wantCalls("")
+	if after := m.succeed(files); after != before {
+		t.Errorf("the checks have changed the files from\n%s\nto\n%s", before, after)
+	}
+
+	m.succeed("cd var/lib/lp2pnode; rm keys/*.json lp2pnode-settings.toml")
+	m.succeed("lp2pnode-backup restore lp2pnode", "Keep chain.old-", "has added keys/admin.json.", "not put back keys/linked.json", "incoming/lp2pnode-settings.toml")
+	m.succeed("cd var/lib/lp2pnode; test ! -e lp2pnode-settings.toml; grep north incoming/lp2pnode-settings.toml")
+
+	// Another backup is being stored, with a date in the future and the tags of this one.
+	m.succeed(`tags=$(restic snapshots --json | sed -E 's/.*"tags":\[([^]]*)\].*/\1/; s/"//g')
+		exec 3> >(restic backup --stdin --time "2099-01-01 00:00:00" --tag "$tags")
+		until ls repository/locks | grep -qxE '[0-9a-f]{64}'; do kill -0 $!; sleep 0.02; done
+		lp2pnode-backup save
+		echo data >&3; exec 3>&-; wait $!`, "stay until a later night")
+	m.fail("lp2pnode-backup restore lp2pnode", "a date in the future")
+}
+
 // TestValidatorIsRestoredFromRestic runs the nightly job on one of four validators, for three nights with records
 // and a repair in between. Then its disk is lost.
 func TestValidatorIsRestoredFromRestic(t *testing.T) {

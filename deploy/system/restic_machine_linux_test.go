@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -41,15 +42,20 @@ esac
 type backupMachine struct {
 	t    *testing.T
 	root string
+	env  []string
 }
 
 func newBackupMachine(t *testing.T) *backupMachine {
 	tier.Need(t, tier.Processes)
+	t.Parallel()
+	return installBackups(t)
+}
+
+func installBackups(t *testing.T) *backupMachine {
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("restic is missing: apt-get install restic")
 	}
-	t.Parallel()
-	m := &backupMachine{t, t.TempDir()}
+	m := &backupMachine{t: t, root: t.TempDir()}
 	script, err := os.ReadFile("../lp2pnode-backup")
 	if err != nil {
 		t.Fatal(err)
@@ -81,10 +87,15 @@ func (m *backupMachine) write(name, content string) {
 
 // shell runs commands in the root of the machine.
 func (m *backupMachine) shell(script string) (string, error) {
-	cmd := exec.CommandContext(m.t.Context(), "bash", "-ec", script)
+	return m.shellUntil(m.t.Context(), script)
+}
+
+func (m *backupMachine) shellUntil(ctx context.Context, script string) (string, error) {
+	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
 	cmd.Dir = m.root
 	cmd.Env = append(os.Environ(), "ROOT="+m.root, "PATH="+m.path("bin")+":"+os.Getenv("PATH"),
 		"RESTIC_REPOSITORY="+m.path("repository"), "RESTIC_PASSWORD=secret", "RESTIC_CACHE_DIR="+m.path("cache"))
+	cmd.Env = append(cmd.Env, m.env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

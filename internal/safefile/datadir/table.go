@@ -21,6 +21,8 @@ const (
 	LastSnapshotName = "last-snapshot"
 	LastBackupName   = "last-backup"
 	TrialMarkName    = "provisional.txt"
+	SettingsName     = "lp2pnode-settings.toml"
+	OrganisationName = "organisation.txt"
 )
 
 // Scope says what a file belongs to.
@@ -42,6 +44,8 @@ type Backups int
 const (
 	// InNoBackup is for secrets of the node, for what is harmful when it is outdated, and for what the node can do without.
 	InNoBackup Backups = iota
+	// InNightlyJob is for what that job stores beside a snapshot, and what only the operator puts back.
+	InNightlyJob
 	// InSnapshots is for what the same operator needs again. The nightly job stores a snapshot.
 	InSnapshots
 	// InEveryBackup is for what an auditor may see.
@@ -68,6 +72,7 @@ var Table = []Entry{
 	{TokenName, OfNode, InNoBackup, "The API token."},
 	{ReadersName, OfNode, InNoBackup, "The hashes of the reading tokens. An outdated copy would revive revoked ones."},
 	{KeysName, OfNode, InSnapshots, "Your signing keys, and the labels of writers."},
+	{SettingsName, OfNode, InNightlyJob, "The node's settings, if you have written any."},
 	{"log-keys", OfNode, InNoBackup, "The keys of the logs that you publish for witnesses."},
 	{"serve", OfNode, InNoBackup, "A gateway's journal and `tsa.pem`."},
 	{"outbox*", OfNode, InNoBackup, "The records that are on their way."},
@@ -75,6 +80,7 @@ var Table = []Entry{
 	{"LOCK", OfNode, InNoBackup, "The lock of the directory."},
 
 	{FoundingName, OfGroup, InSnapshots, "The result of the genesis ceremony, with the addresses of the founders."},
+	{OrganisationName, OfGroup, InSnapshots, "The organisation for which the node has joined, which is its default name."},
 	{"first-writer.json", OfGroup, InNoBackup, "The admission of a founder's first writer, until it is final."},
 	{"adoption.json", OfGroup, InNoBackup, "A validator's consent to new rules."},
 	{"adoption-declined", OfGroup, InNoBackup, "A founder's refusal of new rules."},
