@@ -112,7 +112,7 @@ type Config struct {
 
 	Agent     string // name and version, which peers see
 	APIURL    string // shown to other processes that try to use the data directory; "" is no API
-	CacheSize int64  // bytes of the store's cache; 0 is a small default
+	CacheSize int64  // bytes of the store's cache; at least 12 MiB are used, except that 1 turns the cache off
 	SyncAhead int    // bytes of blocks downloaded ahead while syncing; 0 is 32 MiB
 	Metrics   bool   // include libp2p's metrics; they count per process, not per node
 	Logger    *slog.Logger

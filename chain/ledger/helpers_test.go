@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
 // world is a ledger on a disk in memory with its own clock, and named keys and blocks.
@@ -72,7 +73,7 @@ func newWorldOn(t testing.TB, disk vfs.FS, change ...func(*chain.Params)) *world
 		t.Fatal(err)
 	}
 	var w *world
-	st, err := store.Open(lock, rules, store.Options{Observe: func(stage string, _ time.Duration) {
+	st, err := store.Open(lock, rules, store.Options{CacheBytes: cacheOn(disk), Observe: func(stage string, _ time.Duration) {
 		if stage == store.StageBlock && w.read != nil {
 			w.read()
 		}
@@ -282,4 +283,14 @@ func requireClosed(t *testing.T, c <-chan struct{}, why string) {
 	default:
 		t.Errorf("not stale: %s", why)
 	}
+}
+
+// uncached is a disk whose store has no cache, which a test would count as the ledger's memory.
+type uncached struct{ vfs.FS }
+
+func cacheOn(disk vfs.FS) int64 {
+	if _, is := disk.(uncached); is {
+		return pebbledb.NoCache
+	}
+	return 0
 }

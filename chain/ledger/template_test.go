@@ -158,7 +158,7 @@ func TestZeroFeeRecordsCannotFillTheDisk(t *testing.T) {
 func TestFirstTemplateReadsBlocksOneByOne(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	const blocks, arrive, size = 20, 3, 1_000_000
-	w := newWorldOn(t, vfs.NewMem(), func(p *chain.Params) { p.MaxBlockBytes, p.MaxDataBytes = size, 32<<10 })
+	w := newWorldOn(t, uncached{vfs.NewMem()}, func(p *chain.Params) { p.MaxBlockBytes, p.MaxDataBytes = size, 32<<10 })
 	text, parent, added := strings.Repeat("x", 32<<10), "g", 0
 	for i := range blocks + arrive {
 		var txs []*chain.Transaction

@@ -131,7 +131,7 @@ const (
 
 // Options of Open. The zero value is ready for use.
 type Options struct {
-	CacheBytes int64        // of rows read from disk; 0 is 8 MiB
+	CacheBytes int64        // of rows read from disk; at least 12 MiB are used, except that 1 turns the cache off
 	Logger     *slog.Logger // nil logs nothing
 	ReadOnly   bool         // changes no file
 	// Observe gets the duration of each operation, if it is not nil. It must be

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -92,7 +93,7 @@ func (c *cli) prepareChain(ctx context.Context, o *options, address *apiAddress,
 		return nil, err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
-		defaults.LimitHeap(o.heap, o.node.CacheSize, o.memory)
+		defaults.LimitHeap(o.heap, pebbledb.CacheBytes(o.node.CacheSize), o.memory)
 	}
 	o.node.Logger = log
 	if err := o.setEditedGenesisAside(log); err != nil {

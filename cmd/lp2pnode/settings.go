@@ -118,7 +118,7 @@ func (o *options) settings() []setting {
 		{"tls-cert", "FILE", "", "Require TLS for API requests from other machines, using this PEM certificate chain. The file is reloaded when it changes.", pathField(&o.access.certFile)},
 		{"tls-key", "FILE", "", "Read the TLS private key from this PEM file, if it is not in the certificate file.", pathField(&o.access.keyFile)},
 		{"profile", "NAME", defaults.Laptop.Name, "Choose resource limits that suit the machine: pi, laptop or server.", text(o.setProfile)},
-		{"cache-mib", "MIB", "0", "Cache this many MiB of data read from disk. With 0, the profile decides.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
+		{"cache-mib", "MIB", "0", "Cache this many MiB of data read from disk. The node uses at least 12, because new data takes 8 of them. With 0, the profile decides.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
 		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Stop writing when free disk space falls below this many MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
 		{"max-peers", "N", "0", "Close the least useful connections when there are more than this number. With 0, the profile decides.", integer(defaults.MinPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
 		{"debug", "", "false", "Serve Go profiles under /debug/pprof/ to requests that carry the API token.", boolean(&o.debug)},
