@@ -271,6 +271,7 @@ func TestUnresponsivePeersAreDisconnected(t *testing.T) {
 		a.dial(t, b)
 		await(t, "a handshake", func() bool { return a.peer(b).Handshaked })
 		b.host.RemoveStreamHandler(statusProtocol)
+		b.host.RemoveStreamHandler(pulseProtocol)
 		awaitWithin(t, 2*statusInterval, "the end of the connection", func() bool { return !a.peer(b).DisconnectedAt.IsZero() })
 		if got := a.peer(b).Reason; got != reputation.ReasonNoAnswer {
 			t.Errorf("got reason %q, want %q", got, reputation.ReasonNoAnswer)

@@ -218,7 +218,7 @@ func TestStreamsPerPeerAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	for proto, want := range map[protocol.ID]int{statusProtocol: 8, syncProtocol: 4 * slotsPerPeer} {
+	for proto, want := range map[protocol.ID]int{statusProtocol: 8, pulseProtocol: 4, syncProtocol: 4 * slotsPerPeer} {
 		for _, who := range []peer.ID{"one", "another"} {
 			taken := 0
 			for range 2 * want {
