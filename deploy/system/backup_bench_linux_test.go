@@ -62,6 +62,31 @@ func BenchmarkQuickCopy(b *testing.B) {
 	b.ReportMetric(middle(2)/middle(0), "restore-of-cp")
 }
 
+// BenchmarkFullBackup compares the processor time of a backup with that of the last release that looks up each row. The
+// store is far larger than the cache.
+func BenchmarkFullBackup(b *testing.B) {
+	release := programOfRelease(b, "0899b08")
+	c := newConsortium(b, 0)
+	history := c.withHistory(b, b.TempDir(), pastLoad{pairs: 6000, records: 50, every: time.Second})
+	measure := func(program string) float64 {
+		source := c.dataDir(b, history, c.validators[0]) // A backup may compact its source.
+		backup := exec.CommandContext(b.Context(), program, "backup", filepath.Join(b.TempDir(), "copy"), "--data-dir", source)
+		if out, err := backup.CombinedOutput(); err != nil {
+			b.Fatalf("%v: %s", err, out)
+		}
+		return (backup.ProcessState.UserTime() + backup.ProcessState.SystemTime()).Seconds()
+	}
+	all := figures{}
+	for b.Loop() {
+		before := measure(release)
+		now := measure(c.program)
+		all.add("release-cpu-s", before)
+		all.add("cpu-s", now)
+		all.add("of-release", now/before)
+	}
+	all.report(b)
+}
+
 // awaitMergedTables waits until the node has merged the tables that a quick import leaves. It has if it
 // creates and removes no file for three seconds.
 func (p *process) awaitMergedTables() {
