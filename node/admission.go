@@ -200,7 +200,7 @@ func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i in
 		local = !slices.ContainsFunc(addrs, manet.IsPublicAddr)
 	}
 	if len(addrs) == 0 {
-		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
+		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen and --announce, and connect this machine to a network", ErrUnreachable)
 	}
 	if len(a.node.cfg.Announce) == 0 {
 		addrs = netif.Reachable(addrs)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -67,7 +68,7 @@ func (s *settings) addDirectorySettings(values map[string]value) error {
 func (s *settings) readDirectorySettings(file string) (map[string]value, error) {
 	raw, err := readInput(file, nil, maxConfigBytes)
 	if err != nil {
-		return nil, usagef("%w; make that file a text that the node's user can read, or remove it", err)
+		return nil, usagef("%w; the settings have to be a text file that the node's user can read", err)
 	}
 	saved, err := parseConfig(file, raw, s.table)
 	if err != nil {
@@ -96,35 +97,58 @@ func (s *settings) resolveFile(path string, from source) string {
 	return path
 }
 
-// useFile makes the settings those of a file, which is read as a node would read it in its place.
-func (s *settings) useFile(path string) {
-	dir := filepath.Dir(path)
-	isOfDirectory := filepath.Base(path) == datadir.SettingsName && userdir.IsUsed(dir)
-	if !isOfDirectory || !exists(path) {
+// checkFile returns the options of a file, which is read as a node would read it in its place.
+func (s *settings) checkFile(path string) (*options, error) {
+	if filepath.Base(path) != datadir.SettingsName || !exists(path) {
 		s.config = path
-		return
+		return s.nodeOrClientOptions()
 	}
-	s.flags["data-dir"].given = &dir
+	s.flags["data-dir"].given = new(filepath.Dir(path))
 	s.location = location{purpose: toStart, isDecided: true}
+	o, err := s.options()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := o.access.certificate(slog.New(slog.DiscardHandler)); err != nil {
+		return nil, usagef("%s: %w", path, err)
+	}
+	return o, nil
 }
 
-// checkUnreadSettings returns a note of doctor if the node may have a settings file that doctor has not read.
-func (s *settings) checkUnreadSettings(dir string) []doctor.Result {
-	if dir == "" || s.directoryFile != "" {
-		return nil
-	}
+const replacedSettingsFix = "keep all settings in one of the two files"
+
+// whySettingsAreReplaced says so if a named file takes the place of a settings file in the data directory. Otherwise it returns "".
+func (s *settings) whySettingsAreReplaced(dir string) string {
 	file := filepath.Join(dir, datadir.SettingsName)
-	_, err := os.Lstat(file)
-	note := doctor.Result{Check: "settings", OK: true, Note: true}
-	switch isHidden := errors.Is(err, fs.ErrPermission); {
-	case s.namedFile() != "" && err == nil:
-		note.Found = file + " is not read, because the configuration file " + s.namedFile() + " takes its place"
-		note.Fix = "keep all settings in one of the two files"
-	case s.namedFile() == "" && (err == nil || isHidden):
-		note.Found = "any settings in " + file + " were not read, because that directory is not yours"
-		note.Fix = "run doctor as its owner, or as root with --data-dir " + shellQuote(dir) + " if you trust the owner"
-	default:
-		return nil
+	named, _ := s.env.cleanSettingPath(s.namedFile(), fromEnvironment) // resolve has read it
+	hasBoth := dir != "" && s.namedFile() != "" && exists(file)
+	if !hasBoth || userdir.Same(file, named) {
+		return ""
 	}
-	return []doctor.Result{note}
+	return file + " is not read, because the configuration file " + named + " takes its place"
+}
+
+// checkDirectorySettings returns what doctor has to say about a settings file that it, or the node, does not read.
+func (s *settings) checkDirectorySettings(o *options) (results []doctor.Result) {
+	dir := o.node.DataDir
+	file := filepath.Join(dir, datadir.SettingsName)
+	add := func(isNote bool, found, fix string) {
+		results = append(results, doctor.Result{Check: "settings", OK: isNote, Note: isNote, Found: found, Fix: fix})
+	}
+	_, err := os.Lstat(file)
+	switch replaced := s.whySettingsAreReplaced(dir); {
+	case replaced != "":
+		add(true, replaced, replacedSettingsFix)
+	case dir == "" || s.namedFile() != "":
+	case o.directoryFile != "": // Root reads what a service cannot.
+		for _, path := range []string{file, o.access.certFile, o.access.keyFile} {
+			if filepath.Dir(path) == dir && userdir.IsHiddenFromOwner(dir, path) {
+				add(false, "the owner of the data directory cannot read "+path, "run chown --reference="+shellQuote(dir+"/")+" "+shellQuote(path))
+			}
+		}
+	case err == nil || errors.Is(err, fs.ErrPermission):
+		add(true, "any settings in "+file+" were not read, because that directory is not yours",
+			"run doctor as its owner, or as root with --data-dir "+shellQuote(dir)+" if you trust the owner")
+	}
+	return results
 }

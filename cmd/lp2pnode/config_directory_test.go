@@ -81,10 +81,14 @@ func TestDoctorNotesTheSettingsOfAnotherUserWithoutReadingThem(t *testing.T) {
 	s.location = location{purpose: toDiagnose, isDecided: true, Decision: locate.Decision{Dir: dir, Origin: locate.FromNode, Node: &locate.Node{}}}
 	for _, isNamed := range []bool{false, true} {
 		s.location.facts.NamesDir = isNamed
-		values, err := s.resolve()
+		o, err := s.options()
+		if err != nil {
+			t.Fatal(err)
+		}
+		values := o.values
 		isRead := values["api"].text != defaultAPI
-		if notes := s.checkUnreadSettings(dir); err != nil || isRead != isNamed || isRead == (len(notes) == 1) {
-			t.Errorf("named %v: got %v, %v, %v", isNamed, values["api"], notes, err)
+		if notes := s.checkDirectorySettings(o); isRead != isNamed || isRead == (len(notes) == 1) {
+			t.Errorf("named %v: got %v, %v", isNamed, values["api"], notes)
 		}
 	}
 }

@@ -73,6 +73,9 @@ func (c *cli) prepareAddress(ctx context.Context, o *options, log *slog.Logger) 
 	for _, name := range c.settings.unknownVariables() {
 		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
 	}
+	if why := c.settings.whySettingsAreReplaced(o.node.DataDir); why != "" {
+		log.Warn("some settings have no effect", "reason", why, "fix", replacedSettingsFix)
+	}
 	if err := o.checkLinks(); err != nil {
 		return nil, err
 	}

@@ -120,6 +120,11 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	south.killCommand() // so it forgets its peers
 	south.begin("lp2pnode --listen "+south.listen, false)
 	south.until("lp2pnode validator list", `west +1 of 5 +no`)
+	fifth.killCommand()
+	fifth.begin("lp2pnode", false)
+	fifth.until("lp2pnode status --json", `"agent": ?"[^"]*fifth`)
+	south.until("lp2pnode validator list", `fifth +1 of 5 +yes`)
+	south.says("lp2pnode expel fifth", 0, `remove the validator \w+ \(fifth\)`)
 	outsider := newParty(t, "outsider", north.dir, "LP2P_API=off")
 	verify := "lp2pnode verify --genesis " + south.home + "/.local/share/lp2pnode/genesis.json "
 	outsider.says(verify+"report.json --file report.pdf", 0, "^VALID: report.pdf .*, from fifth\n")

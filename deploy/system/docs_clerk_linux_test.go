@@ -23,9 +23,11 @@ func (u *tutorial) admitClerk(host, kind string, administrator, anna *party) {
 	u.types(north, "^mv fullchain.pem", "")
 	settings := regexp.MustCompile("(?s)```toml\n(.*?)```").FindStringSubmatch(readPage(u.t, "consortium.md"))[1]
 	north.output("cat >>" + dir + "/lp2pnode-settings.toml <<'END'\n" + settings + "END")
+	north.says("lp2pnode doctor", 1, "tls +problem +the settings name a certificate, but the running node does not")
 	north.killCommand()
 	north.begin(u.line("consortium", "^lp2pnode --data-dir DIR$"), false)
 	north.sees(`(?s)settings +\S+/lp2pnode-settings.toml\n.*To see the chain`)
+	north.says("lp2pnode doctor || true", 0, "tls +ok") // It may report a problem of this machine.
 
 	for _, p := range []*party{anna, administrator} {
 		printed := north.output(north.prefix + u.line("consortium", "token add "+strings.ToLower(p.name)))

@@ -18,3 +18,6 @@ func Owns(dir string) bool {
 	}
 	return false
 }
+
+// IsHiddenFromOwner reports false, because only the owners of Unix can tell.
+func IsHiddenFromOwner(_, _ string) bool { return false }

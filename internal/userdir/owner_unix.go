@@ -17,3 +17,13 @@ func Owns(dir string) bool {
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(owner.Uid) == os.Geteuid()
 }
+
+// IsHiddenFromOwner reports whether the owner of a directory certainly cannot read a file.
+func IsHiddenFromOwner(dir, file string) bool {
+	var ofDir, ofFile syscall.Stat_t
+	if syscall.Stat(dir, &ofDir) != nil || syscall.Stat(file, &ofFile) != nil {
+		return false
+	}
+	isPrivate := ofFile.Mode&0o044 == 0
+	return isPrivate && ofDir.Uid != 0 && ofDir.Uid != ofFile.Uid
+}

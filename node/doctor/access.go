@@ -2,7 +2,10 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net"
+	"net/url"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -23,6 +26,8 @@ func (c *checker) checkAccess(context.Context) []Result {
 	switch {
 	case reading == client.ReadingToken:
 		return []Result{ok("reading from the API needs a token")}
+	case reading != "" && c.cfg.Reading == client.ReadingToken && !c.closedGroup():
+		return []Result{note("the settings require a token for reading, but the running node does not: %s", restartFix)}
 	case reading == "" || !c.closedGroup():
 		return nil
 	case reading == client.ReadingPublic:
@@ -47,7 +52,7 @@ func (c *checker) closedGroup() bool {
 }
 
 // checkCertificate checks the certificate of the API, if the settings name one.
-func (c *checker) checkCertificate(context.Context) []Result {
+func (c *checker) checkCertificate(ctx context.Context) []Result {
 	if c.cfg.Certificate == nil {
 		return nil
 	}
@@ -60,8 +65,26 @@ func (c *checker) checkCertificate(context.Context) []Result {
 		return []Result{result}
 	case err != nil:
 		return []Result{problem("", "%s", err)}
+	case !expires.IsZero() && c.status != nil && c.isLocal && speaksOnlyHTTP(ctx, c.api.URL()):
+		return []Result{problem(restartFix, "the settings name a certificate, but the running node does not use TLS")}
 	case !expires.IsZero():
 		return []Result{ok("the certificate is valid until %s", expires.Format(time.DateOnly))}
 	}
 	return nil
+}
+
+const restartFix = "restart the node, and check that it reads the same settings: a file in --config or LP2P_CONFIG replaces that of the data directory"
+
+// speaksOnlyHTTP reports whether an API answers the first message of TLS with something else.
+func speaksOnlyHTTP(ctx context.Context, api string) bool {
+	address, err := url.Parse(api)
+	if err != nil {
+		return false
+	}
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}}
+	conn, err := dialer.DialContext(ctx, "tcp", address.Host)
+	if err == nil {
+		_ = conn.Close() // Nothing was sent.
+	}
+	return errors.As(err, new(tls.RecordHeaderError))
 }
