@@ -99,7 +99,7 @@ func (s *scenario) reload() {
 }
 
 func (s *scenario) moveToDataDisk() {
-	s.run(manualBlocks(s.t, "monitoring.md", "Move to a larger disk", 1)[0])
+	s.run(manualBlocks(s.t, "directories.md", "Move a service to another disk", 1)[0])
 	s.run("findmnt -T /var/lib/lp2pnode/chain", "/dev/vdb")
 	s.record(north, "on the data disk")
 	s.refuse("lp2pnode backup /mnt/new/backup-1"+on(north), "only to its own data directory")

@@ -242,7 +242,7 @@ func manualCell(f Facts, p Purpose) string {
 }
 
 func TestManualHasTheTable(t *testing.T) {
-	const path, begin, end = "../../../docs/directories.md", "<!-- rule: go generate ./cmd/internal/locate -->\n", "<!-- end -->"
+	const path, begin, end = "../../../docs/configuration.md", "<!-- rule: go generate ./cmd/internal/locate -->\n", "<!-- end -->"
 	table := "| Situation | Start a node | Ask a node | Read a directory | Change a directory |\n|---|---|---|---|---|\n"
 	cases, _ := readCases(t, "testdata/manual.txt")
 	for _, c := range cases {

@@ -13,7 +13,7 @@ import (
 var update = flag.Bool("update", false, "write the table of the manual")
 
 func TestManualHasTheTable(t *testing.T) {
-	const path, begin = "../../../docs/directories.md", "<!-- files: go generate ./internal/safefile/datadir -->\n"
+	const path, begin = "../../../docs/configuration.md", "<!-- files: go generate ./internal/safefile/datadir -->\n"
 	var table strings.Builder
 	table.WriteString(begin + "| File | Content | Belongs to | Backups |\n|---|---|---|---|\n")
 	scopes := map[Scope]string{OfNode: "the node", OfChain: "the chain", OfGroup: "the chain"}

@@ -15,7 +15,7 @@ import (
 // ForecastDays is how long before the disk is full the note about it appears. It leaves time to order a larger one.
 const ForecastDays = 183
 
-const moreSpace = "move the node to a larger disk (lp2pnode help monitoring)"
+const moreSpace = "move the node to a larger disk (lp2pnode help directories)"
 
 // DaysLeft returns when the growth of the last week will have used up the chain's disk, or +Inf.
 func (d *Disk) DaysLeft() float64 {
