@@ -13,7 +13,7 @@ type Check struct {
 	OK     bool
 	Detail string // what was found and, if it is not OK, what is wrong
 	Fix    string // what to do if it is not OK
-	Code   string // names for programs why it is not OK, such as "no_peers" (docs/monitoring.md); "" if it is OK
+	Code   string // names for programs why it is not OK, such as "no_peers" (docs/health.md); "" if it is OK
 }
 
 func checksOf(found []health.Check) (checks []Check) {

@@ -86,7 +86,7 @@ test("recording is not called paused while a quorum may be at work", () => {
 });
 
 test("each code in the manual gets one sentence without the operator's terms", () => {
-  const manual = readFileSync(new URL("../../../docs/monitoring.md", import.meta.url), "utf8");
+  const manual = readFileSync(new URL("../../../docs/health.md", import.meta.url), "utf8");
   const tables = manual.split("\n\n").map((part) => [...part.matchAll(/^\| `(\w+)` \|/gm)].map((row) => row[1]));
   const failures = tables.find((codes) => codes.includes("writes_paused")) ?? [];
   const warnings = tables.find((codes) => codes.includes("organisation_removed")) ?? [];

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables of codes in docs/monitoring.md")
+var update = flag.Bool("update", false, "write the tables of codes in docs/health.md")
 
 var effectNames = []string{"no blocks", "no votes", "no records", "no answers", "no denials", "no backups", "behind", "not synced"}
 
@@ -48,7 +48,7 @@ func behindCodes() string {
 }
 
 func TestManualHasTheTable(t *testing.T) {
-	const path = "../../../docs/monitoring.md"
+	const path = "../../../docs/health.md"
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
