@@ -128,5 +128,5 @@ func checkSmallFiles(fs vfs.FS, dir string) error {
 }
 
 func damagedBackup(path, fault string) error {
-	return fmt.Errorf("the backup is damaged: %s %s (check its disk and restore another backup; if there is none, see lp2pnode help backups)", path, fault)
+	return fmt.Errorf("the backup is damaged: %s %s (check its disk and restore another backup; if there is none, see lp2pnode help repair)", path, fault)
 }

@@ -81,7 +81,7 @@ func (d *Directory) Incomplete() error {
 // checkComplete is Directory.Incomplete for a directory whose store has reached a height.
 func checkComplete(fs vfs.FS, dir string, reached uint64) error {
 	if datadir.HasAside(fs, dir) {
-		return fmt.Errorf("%w: the store in %s was damaged, and the node has not finished fetching the chain again; let it run until the repair has ended (lp2pnode help backups)", ErrIncomplete, dir)
+		return fmt.Errorf("%w: the store in %s was damaged, and the node has not finished fetching the chain again; let it run until the repair has ended (lp2pnode help repair)", ErrIncomplete, dir)
 	}
 	if reached < readCatchUpNote(fs, dir).Height {
 		return fmt.Errorf("%w: it was stopped before it had caught up with its peers; let it run until it has, or remove %s if no node has the rest", ErrIncomplete, fs.PathJoin(dir, catchUpFile))

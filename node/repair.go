@@ -27,7 +27,7 @@ const (
 	lastRepairPause  = time.Hour
 )
 
-// repairs watches the store of a node, and repairs it. docs/backups.md describes the two ways.
+// repairs watches the store of a node, and repairs it. docs/repair.md describes the two ways.
 type repairs struct {
 	node  *Node
 	aside atomic.Pointer[store.Aside] // the chain that the node is fetching again, or nil

@@ -25,7 +25,7 @@ var manualPages = map[string]string{
 	"withdraw": "searching", "serve": "gateway", "checkpoint": "witnesses", "key": "keys", "open": "web-ui",
 	"found": "consortium", "join": "networks", "invite": "networks", "member": "networks", "token": "access", "doctor": "monitoring",
 	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
-	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "backups", "ban": "threat-model",
+	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "repair", "ban": "threat-model",
 	"pool": "mempool", "lab": "classroom", "explain": "errors",
 	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
 }

@@ -11,7 +11,7 @@ import (
 // readings are the pages that TestDocumentedCommands follows. The examples of a later page go
 // on with the chain of the first.
 var readings = [][]string{
-	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
+	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/repair.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/directories.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},

@@ -57,7 +57,7 @@ func (s *Store) failedRepairFix() string {
 	case s.Restore.LacksSpace && s.Restore.HasPeer:
 		return "check the disk. The repair lacks space for a second copy of the chain, so add space, or " + fmt.Sprintf(restoreFix, s.Dir)
 	case s.Restore.LacksSpace:
-		return "check the disk, and add space for a second copy of the chain. Keep " + s.Dir + ", because no connected peer has its latest blocks (lp2pnode help backups)"
+		return "check the disk, and add space for a second copy of the chain. Keep " + s.Dir + ", because no connected peer has its latest blocks (lp2pnode help repair)"
 	}
 	return RepairFix(s.Dir)
 }
