@@ -275,7 +275,7 @@ func (l trueLine) describe(audited *home, e *evidence) string {
 	return "a line"
 }
 
-// isExcepted reports whether a withheld line falls under an exception of docs/auditing.md that the verdict names.
+// isExcepted reports whether a withheld line falls under an exception of docs/verdicts.md that the verdict names.
 func (h *history) isExcepted(l trueLine, of *home, p audit.Period, v *audit.SeriesVerdict, held map[string]bool) bool {
 	holds := func(fits func(trueLine) bool) bool {
 		return slices.ContainsFunc(h.lines, func(other trueLine) bool { return other.log.home == of && held[other.text] && fits(other) })
