@@ -13,6 +13,7 @@
 //   - To run a node inside your program, use [github.com/lp2pnode/lp2pnode/node], and in your tests
 //     [github.com/lp2pnode/lp2pnode/node/nodetest].
 //
-// The directory examples has complete programs, which docs/develop.md and docs/applications.md explain.
+// The directory examples has complete programs, which docs/develop.md, docs/http-api.md and
+// docs/applications.md explain.
 // Most other packages are the parts of a node, and docs/architecture.md describes them.
 package lp2pnode

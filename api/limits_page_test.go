@@ -91,7 +91,7 @@ func limitsTable(t *testing.T) string {
 	row("the mentions of one hash by the key of a log or an archive, which a verifier reads", "the node counts as silent", "10,000")
 
 	heading("Concurrent requests to the node")
-	row("reads", "503", "%d, as many again for receipts, and as many for receipts with [`expect=true`](develop.md#get-and-check-a-receipt)", maxRequests)
+	row("reads", "503", "%d, as many again for receipts, and as many for receipts with [`expect=true`](http-api.md#get-and-check-a-receipt)", maxRequests)
 	row("requests with a body", "429 for transactions, and otherwise 503", "%d of up to %d KiB, and %d larger ones", maxWrites, maxSmallBody>>10, maxWrites)
 	row("the share of one remote address in each of these", "as above", "%d %%", 100/addrShare)
 	row("event streams", "the oldest stream of the address with the most ends", "%d", maxStreams)

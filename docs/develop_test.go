@@ -6,12 +6,13 @@ import (
 	"testing"
 )
 
-// TestCodeOnThePageIsFromTheExamples: docs/develop.md quotes programs from examples/, which
+// TestCodeOnThePageIsFromTheExamples: the pages quote programs from examples/, which
 // TestExamplesWorkOnALedgerWithAToken in deploy/system runs. That test takes the other blocks from the page.
 func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 	requireQuotes(t, "develop.md", map[string][]string{
-		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "", "read.py"}, "js": {"", "", "read.mjs", ""},
+		"go": {"client/main.go", "embedded/main.go"}, "python": {"", ""}, "js": {"", ""},
 	})
+	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": {"read.py"}, "js": {"read.mjs", ""}})
 	requireQuotes(t, "own-chain.md", map[string][]string{"go": {"ownrule/main.go", "ownrule/main.go"}})
 }
 

@@ -16,9 +16,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-const developPage = "docs/develop.md"
+const (
+	developPage = "docs/develop.md"
+	httpAPIPage = "docs/http-api.md" // Its examples go on with the node and the key of developPage.
+)
 
-// TestExamplesWorkOnALedgerWithAToken runs the commands and programs of docs/develop.md on the default
+// TestExamplesWorkOnALedgerWithAToken runs the commands and programs of both pages on the default
 // ports: on a mined chain like the README's, on the page's test ledger, and on one from the command found.
 func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	tier.Need(t, tier.Processes)
@@ -92,7 +95,7 @@ var (
 	onlyOnMinedChain = regexp.MustCompile(`/v1/genesis|/ID/receipt$|verify receipt.json$`)
 )
 
-// programmer follows docs/develop.md.
+// programmer follows docs/develop.md and docs/http-api.md.
 type programmer struct {
 	*reader
 	programs string // the directory of the compiled examples
@@ -159,7 +162,7 @@ func (p *programmer) commands() (preparation, examples []string) {
 		forOtherChain = onlyOnLedger
 	}
 	next := &preparation
-	for _, c := range documentedCommands(p.t, developPage) {
+	for _, c := range slices.Concat(documentedCommands(p.t, developPage), documentedCommands(p.t, httpAPIPage)) {
 		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
 		case has("go mod "):
 			next = &examples
@@ -284,7 +287,7 @@ func (p *programmer) recordForStream() {
 func (p *programmer) requireEventsOverWebSocket() {
 	p.t.Helper()
 	example := regexp.MustCompile("```js\n([^`]*" + `"(ws://[^"]+)", token \? \["(\w+)", "([\w.]+)" \+ token\]` + "[^`]*)```").
-		FindStringSubmatch(readPage(p.t, "develop.md"))
+		FindStringSubmatch(readPage(p.t, "http-api.md"))
 	if example == nil {
 		p.t.Fatal("the page opens no WebSocket with an optional token")
 	}
