@@ -77,7 +77,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	if result != nil && hasEnded(err) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest in the next ledger, into a new file.", r.receipt))
 		if r.batch.lines {
-			line.note("To lose no line, see \"Move to the next ledger\" in lp2pnode help logs.")
+			line.note("To lose no line, see \"If the ledger ends before a writer has moved\" in lp2pnode help ending.")
 		}
 	} else if result != nil && errors.Is(err, client.ErrRevoked) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))

@@ -38,8 +38,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`--receipt 2027/`,                             // TestSuccessionAsWritten, TestAFollowerMovesToTheSuccessorWithoutLosingALine
-	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
+	`clerk`, // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
