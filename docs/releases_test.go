@@ -55,8 +55,11 @@ func TestReleaseNotesAreOrderedByRelease(t *testing.T) {
 	}
 	releases := newestFirst(t)
 	var positions []int
-	for _, heading := range regexp.MustCompile(`(?m)^## (\S+)`).FindAllStringSubmatch(string(page), -1) {
+	for _, heading := range regexp.MustCompile(`(?m)^## (?:From )?(\S+)`).FindAllStringSubmatch(string(page), -1) {
 		positions = append(positions, slices.Index(releases, heading[1]))
+		if anchor := `<a id="` + heading[1] + `"></a>`; !strings.Contains(string(page), anchor+"\n\n"+heading[0]) {
+			t.Errorf("want %s before %q, because links name only the release", anchor, heading[0])
+		}
 	}
 	if len(positions) == 0 || positions[0] < 0 || !slices.IsSorted(positions) {
 		t.Errorf("want sections in the order of %v, got the positions %v", releases, positions)

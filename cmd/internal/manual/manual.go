@@ -56,7 +56,7 @@ var (
 	image    = regexp.MustCompile(`!\[[^\]]*\]\([^)]*\)`)
 	link     = regexp.MustCompile(`\[([^\[\]]+)\]\(([^)\s]+)\)`)
 	strong   = regexp.MustCompile(`\*\*([^*\s][^*]*)\*\*`)
-	comment  = regexp.MustCompile(`(?s)<!--.*?-->\n?`)
+	hidden   = regexp.MustCompile(`(?s)(<!--.*?-->|<a id="[^"]*"></a>)\n?`) // comments and anchors
 	listItem = regexp.MustCompile(`^ *(- |\d+\. )`)
 )
 
@@ -83,7 +83,7 @@ func inline(text string) string {
 // render turns the Markdown that the manual uses into text.
 func render(page string, width int) string {
 	var blocks []string
-	lines := strings.Split(comment.ReplaceAllString(strings.ReplaceAll(page, "\r\n", "\n"), ""), "\n")
+	lines := strings.Split(hidden.ReplaceAllString(strings.ReplaceAll(page, "\r\n", "\n"), ""), "\n")
 	for len(lines) > 0 {
 		var block string
 		if block, lines = renderBlock(lines, width); strings.TrimSpace(block) != "" {

@@ -63,3 +63,10 @@ func TestRenamedTopicsKeepTheirFormerNames(t *testing.T) {
 		}
 	}
 }
+
+func TestAnchorsAreNotShown(t *testing.T) {
+	const want = "Text\n\nTitle\n-----\n"
+	if got := render("Text\n\n<a id=\"old\"></a>\n\n## Title\n", 0); got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
