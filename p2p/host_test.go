@@ -219,7 +219,7 @@ func TestStreamsPerPeerAreBounded(t *testing.T) {
 	}
 	defer m.Close()
 	for proto, want := range map[protocol.ID]int{statusProtocol: 8, pulseProtocol: 4, syncProtocol: 4 * slotsPerPeer} {
-		for _, who := range []peer.ID{"one", "another"} {
+		for _, who := range []peer.ID{"one" + peer.ID(proto), "another" + peer.ID(proto)} {
 			taken := 0
 			for range 2 * want {
 				st, err := m.OpenStream(who, network.DirInbound)

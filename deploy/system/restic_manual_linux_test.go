@@ -173,7 +173,7 @@ func TestManualRestoresAGatewayAndALogFollowerOnANewMachine(t *testing.T) {
 	o.succeed("systemctl disable --now lp2pnode-serve record-app; rm -r etc var/{log,recorder,lib/lp2pnode-serve,lib/record-app}")
 	o.succeed("lp2pnode key import default recorder.age" + asRecorder)
 	restore, rest, _ := strings.Cut(steps[1], "\n")
-	o.succeed(strings.Replace(restore, "--target /", "--target $ROOT", 1))
+	o.succeed(strings.NewReplacer("--target /", "--target $ROOT", "HOST", "$HOSTNAME").Replace(restore))
 	o.fail("timeout 300 units/record-app", "move this one to another directory")
 	o.succeed(rest)
 	if verdict := event("wednesday"); !strings.Contains(verdict, "log_restarted") {
