@@ -4,6 +4,9 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/governancelog"
 )
 
 // These functions start what Node.Run runs beside discovery, gossip and the miner. Each goroutine ends with ctx, and
@@ -12,6 +15,11 @@ import (
 // startFinality starts what a chain with validators needs: their votes, their clocks, and the adoption of new rules.
 func (n *Node) startFinality(ctx context.Context, g *errgroup.Group) {
 	if n.finalizer != nil {
+		governance := governancelog.New(governancelog.Config{
+			Logger: n.log, Store: n.store, HasOrganisations: n.cfg.Params.Organisations != nil, Final: n.ledger.Final,
+			IsSynced: func() bool { return !n.conditions.Why(condition.NotSynced).Holds() },
+		})
+		g.Go(func() error { governance.Run(ctx); return nil })
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { n.watchFinality(ctx); return nil })
 		g.Go(func() error { n.watchEnd(ctx); return nil })
