@@ -13,7 +13,7 @@ func TestPageShowsAVoteThatWaitsForTheOperator(t *testing.T) {
 	n.receipt(n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", seedOf(eastAdmin)))).ID())
 	b.open(n.url)
 	b.openDetails()
-	b.awaitText("#health", "A vote waits for you, to admit east")
+	b.awaitText("#health", "A vote waits for this node's operator, to admit east")
 	b.awaitText("#health .fix", "lp2pnode approve LINE")
 	if !eval[bool](b, `document.querySelector("#health .vote").checkVisibility()`) {
 		t.Error("the vote is hidden")

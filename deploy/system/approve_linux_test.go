@@ -92,11 +92,11 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	}
 	north.says(approve, 0, `admit fifth .* 1 of 3 needed votes, from north; 2 missing\.\n.* a validator: 1 of 3 needed`)
 	north.says(approve, 0, "voted already")
-	if status := north.output("lp2pnode status"); strings.Contains(status, "waits for you") || regexp.MustCompile(`\bmin(e|ing)`).MatchString(status) {
+	if status := north.output("lp2pnode status"); strings.Contains(status, "waits for this node's operator") || regexp.MustCompile(`\bmin(e|ing)`).MatchString(status) {
 		t.Errorf("north has voted, and its status is\n%s", status)
 	}
-	south.until("lp2pnode status", `(?s)waits for you, to admit fifth .*run lp2pnode approve LINE.*waits for you, to add \w+ as a validator`)
-	south.until("lp2pnode doctor", `votes +ok +a vote waits for you, to admit fifth`)
+	south.until("lp2pnode status", `(?s)waits for this node's operator, to admit fifth .*run lp2pnode approve LINE.*waits for this node's operator, to add \w+ as a validator`)
+	south.until("lp2pnode doctor", `votes +ok +a vote waits for this node's operator, to admit fifth`)
 	other := west.field("lp2pnode key new sixth --no-passphrase >&2 && lp2pnode writer request sixth --key sixth", "line")
 	south.says("lp2pnode approve "+other, 0, "admit sixth .* 1 of 3 needed") // north's vote is no obstacle
 

@@ -61,7 +61,7 @@ func TestMemberLeavesWithOneCommandForEachVoter(t *testing.T) {
 	north.begin("lp2pnode", false)
 	north.until("lp2pnode peers", `(?s)( connected .*){3}`)
 	north.says(expel, 0, `(?s)tolerate no failure.*open invitation \(`+invitation)
-	east.until("lp2pnode status", "(?s)waits for you, to remove west.*lp2pnode expel west")
+	east.until("lp2pnode status", "(?s)waits for this node's operator, to remove west.*lp2pnode expel west")
 	east.says("lp2pnode expel south", 0, "remove south: 1 of 3 needed") // a slip, which the next vote replaces
 	east.says(expel, 0, "(?s)replaces your open vote to remove south.*2 of 3 needed")
 	east.says("lp2pnode member list | grep south | grep -c expel", 1, `^0\n`)

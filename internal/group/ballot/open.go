@@ -90,7 +90,7 @@ func withTally(vote client.Vote, t job.Tally, self chain.Address, mayVote bool, 
 	vote.Waiting = mayVote && !slices.Contains(vote.Voters, self)
 	vote.Detail = fmt.Sprintf("a vote is open, to %s: %s", vote.Goal, t)
 	if vote.Waiting {
-		vote.Detail = fmt.Sprintf("a vote waits for you, to %s: %s", vote.Goal, t)
+		vote.Detail = fmt.Sprintf("a vote waits for this node's operator, to %s: %s", vote.Goal, t)
 		vote.Fix = "if you agree, run lp2pnode " + command
 	}
 	return vote
