@@ -231,8 +231,8 @@ func (b *tab) checkViewsOfTheft(key chain.Address, id string, height uint64) {
 	b.awaitText(`td[data-label="From"]`, "south")
 	b.do(chromedp.EmulateViewport(phoneWidth, phoneHeight))
 	b.view("#/organisations")
-	b.awaitText(`[aria-label="Open votes"]`, "admit it with the key")
-	b.awaitText(`[aria-label="Open votes"]`, "10 %")
+	b.awaitText("#votes", "admit east with the administration key")
+	b.awaitText("#votes", "1 of 7 needed votes")
 	b.checkWords("phone")
 	if eval[bool](b, `((nav) => nav.scrollWidth > nav.clientWidth)(document.querySelector("header nav"))`) {
 		b.t.Error("the tabs do not fit on a phone")

@@ -35,8 +35,8 @@ func TestPageShowsEveryVoteUntilItsBlockIsFinal(t *testing.T) {
 	removal := chain.RemoveOrganisationOrder("west")
 	north.receipt(north.order(firstNodeKey, removal).ID())
 	north.receipt(north.order(firstNodeKey+1, removal).ID())
-	b.awaitText("#othervotes", "end the ledger")
-	b.awaitText("#othervotes", "west")
+	b.awaitText("#votes", "end the ledger")
+	b.awaitText("#votes", "west")
 	b.requireNoWords("the view of another organisation", `None\.`)
 	b.view("#/network")
 	b.awaitText("#health.busy", "Recording works, but a vote to end this ledger is open. 2 votes of the validators are open.")
@@ -49,10 +49,37 @@ func TestPageShowsEveryVoteUntilItsBlockIsFinal(t *testing.T) {
 	b.awaitText("#health > p", "The validators have decided to remove west, but that is not final yet.")
 	b.view("#/organisations")
 	b.awaitText(`[data-key="west"] h2`, "not final yet")
-	b.awaitText("#othervotes .unsettled", "not final yet")
+	b.awaitText("#votes .unsettled", "not final yet")
 	b.checkWords("deciding-vote")
 
 	nodes[2].restarted()
 	b.await(`!document.querySelector(".unsettled")`)
 	b.awaitText(`[data-key="west"] h2`, "removed")
+}
+
+func TestApplicationWithAValidatorIsOneVote(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	n := newConsortium(t)
+	_, eastsNode := keyOf(secondWriter)
+	n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", seedOf(eastAdmin))))
+	n.receipt(n.order(minorValidator, chain.ProposeOrder(eastsNode, 1)).ID())
+	b.open(n.url + "/#/organisations")
+	b.openDetails()
+	for _, item := range []string{"#votes li:only-child", "#health .vote"} {
+		b.awaitText(item, "admit east")
+		b.awaitText(item, string(eastsNode)+" as a validator")
+	}
+	b.awaitText("#health .vote .fix", "approve LINE --validator")
+	b.requireNoWords("the view of a reader", `waits for you`)
+	b.checkWords("application")
+}
+
+func TestWaitingVoteIsTheHeadlineOfAHealthyNode(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	north := startLedger(t)[0]
+	north.receipt(north.order(firstNodeKey+1, chain.RemoveOrganisationOrder("west")).ID())
+	b.open(north.url + "/#/network")
+	b.awaitText("#health.busy b", "vote waits for this node’s operator.")
+	b.requireNoWords("the amber summary", `Nothing is wrong`)
+	b.checkWords("waiting-vote")
 }

@@ -12,7 +12,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
  *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean}} Status
  * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string,
- *   validator?: string, power?: number}} Vote
+ *   validator?: string, power?: number, administrator?: string, voters: string[], fix?: string}} Vote
  *   one with decided_at has passed in a block that is not final yet
  * @typedef {{bytes: number, growth_per_day: number, days_left?: number,
  *   organisations?: {name: string, share: number}[]}} StoreUsage

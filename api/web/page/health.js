@@ -4,6 +4,7 @@ import { h, update } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
 import { impactOf } from "./impact.js";
 import { nameOf, statesOf } from "./validators.js";
+import { joinApplications } from "./votes.js";
 
 /**
  * @typedef {import("./api.js").Status} Status
@@ -67,11 +68,8 @@ function diagnosis(st, validators) {
     items.push(h("li", { class: "cutoff", "data-code": st.cut_off_code },
       `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`));
   }
-  for (const vote of st.waiting_votes ?? []) {
-    items.push(h("li", { class: "vote" }, sentence(vote.detail), " ", advice(sentence(vote.fix || ""))));
-  }
-  for (const vote of st.votes ?? []) {
-    if (!vote.waiting) items.push(h("li", { class: "vote" }, sentence(vote.detail)));
+  for (const vote of joinApplications(st.votes ?? [])) {
+    items.push(h("li", { class: "vote" }, sentence(vote.detail), vote.fix && [" ", advice(sentence(vote.fix))]));
   }
   return items;
 }
@@ -88,7 +86,8 @@ function headline(words, rest) {
  * Returns a sentence about the most pressing vote, or "" if there is none.
  * @param {Status} st
  */
-function voteSummary({ votes = [], waiting_votes: waiting = [] }) {
+function voteSummary({ votes: ballots = [], waiting_votes: waiting = [] }) {
+  const votes = joinApplications(ballots);
   const decided = votes.find((vote) => vote.decided_at);
   if (decided) return `The validators have decided to ${decided.goal}, but that is not final yet.`;
   if (waiting.length > 0) return "A vote waits for this node’s operator.";
@@ -108,7 +107,8 @@ function summaryOf(st, validators) {
   if (words === "") {
     // A vote never expires, so an open one that asks nothing of this node does not colour every view.
     const isPressing = st.waiting_votes?.length || st.votes?.some((vote) => vote.decided_at);
-    return { tone: isPressing ? "busy" : "good", parts: [headline("✓ Nothing is wrong.", voteSummary(st) || nodeSummary(st)), details] };
+    if (isPressing) return { tone: "busy", parts: [headline(voteSummary(st)), details] };
+    return { tone: "good", parts: [headline("✓ Nothing is wrong.", voteSummary(st) || nodeSummary(st)), details] };
   }
   const isDeciding = st.votes?.some((vote) => vote.decided_at && vote.kind !== "end"); // the words tell of the end
   const rest = isDeciding || recording === "works" ? voteSummary(st) : "";

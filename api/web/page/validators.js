@@ -41,18 +41,6 @@ export function isQuorum(power, all) {
   return 3 * power > 2 * powerOf(all);
 }
 
-/**
- * Returns the percentage of the power that some voters have. A vote counts among the validators of the tip, who have the
- * changes that are not final yet.
- * @param {string[]} voters @param {import("./api.js").Validators} all
- */
-export function shareOf(voters, { validators, decided = [] }) {
-  const powers = new Map(validators.map((v) => [v.address, v.power]));
-  for (const { validator = "", power = 0 } of decided) powers.set(validator, power);
-  const total = (/** @type {string[]} */ addresses) => addresses.reduce((sum, address) => sum + (powers.get(address) ?? 0), 0);
-  return Math.floor(100 * total(voters) / total([...powers.keys()]));
-}
-
 /** @param {Validator} v */
 function lastVote(v) {
   return v.last_vote ? Date.parse(v.last_vote) : 0;

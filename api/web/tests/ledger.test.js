@@ -10,7 +10,7 @@ import { membersOf } from "../page/members.js";
 import { perMinute } from "../page/pace.js";
 import { hasOverdueBlock } from "../page/history.js";
 import { describeMargin } from "../page/quorum.js";
-import { shareOf, statesOf } from "../page/validators.js";
+import { statesOf } from "../page/validators.js";
 
 /**
  * Returns validators named a, b, c and so on. Each has the power 1 and is connected, unless its fields say otherwise.
@@ -63,14 +63,6 @@ test("a validator that is not connected works only while its votes arrive throug
   assert.equal(states(validators({}, UNHEARD, { ...UNHEARD, disconnected: time(100) })), "working,unheard,away");
   assert.equal(states(validators(LEFT, { ...LEFT, last_vote: time(101) }, { ...LEFT, last_vote: time(103) })), "away,away,working");
   assert.equal(states({ ...validators({ own: true }, {}), silent: "it has lost its votes" }), "silent,working");
-});
-
-test("an open vote counts among the validators of the tip", () => {
-  const four = validators({}, {}, {}, {});
-  const voters = ["address 0", "address 1"];
-  assert.equal(shareOf(voters, four), 50);
-  assert.equal(shareOf(voters, { ...four, decided: [{ validator: "address 3" }] }), 66);
-  assert.equal(shareOf([...voters, "new"], { ...four, decided: [{ validator: "new", power: 1 }] }), 60);
 });
 
 test("each missing validator is a problem, unless the node reports that itself", () => {
