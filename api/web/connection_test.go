@@ -196,3 +196,16 @@ func TestLabWorksBelowAPathOfNginx(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("#do-split")))
 	b.awaitText("#watch", "this request needs a token")
 }
+
+func TestLostConnectionDoesNotCoverTheLogoOnAPhone(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	server := newServer(t, api.New(newOffice(t).Node, api.Config{}))
+	b.open(server.URL + "/")
+	b.awaitText("#connection", "live")
+	server.stop()
+	b.awaitText("#connection", "connection lost")
+	b.save("connection-lost")
+	if eval[bool](b, `((logo) => logo.scrollWidth > logo.clientWidth)(document.querySelector("body > header > :first-child"))`) {
+		t.Error("the logo has no room beside the state of the connection")
+	}
+}
