@@ -316,3 +316,24 @@ func TestPageWarnsOfAnImportedAdministrationKey(t *testing.T) {
 		eval[bool](b, `(localStorage.clear(), true)`)
 	}
 }
+
+func TestNameOfAWriterIsCorrectedAndShownWithItsRecords(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	n := newOffice(t)
+	n.receipt(n.send(clerk, chain.Transaction{Data: "minutes"}).ID())
+	b.open(n.url + "/#/organisations/north")
+	for _, name := range []string{"Hanna", "Anna Berg"} {
+		b.paste("#writerline", n.requestLine(clerk))
+		b.await(`document.querySelector("#rename")`)
+		eval[string](b, `document.querySelector("#holder").value = `+quote(exportedSeed(northAdmin)))
+		b.pressButton("#rename button")
+		b.awaitText("#outcomes .error", "had a secret key in it")
+		b.paste("#holder", name)
+		b.checkWords("rename")
+		b.pressButton("#rename button")
+		b.awaitText(`[data-key="north"] table`, name)
+	}
+	b.view("#/records")
+	b.awaitText("#list tbody", "Anna Berg")
+	b.checkWords("named-records")
+}

@@ -3,6 +3,7 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import { count, short, summary } from "./format.js";
+import { labelOf } from "./labels.js";
 import { orderOf } from "./orders.js";
 import { traits } from "./traits.js";
 import { accountLink, table } from "./ui.js";
@@ -18,11 +19,12 @@ export function organisationLink(name) {
 }
 
 /**
- * Returns a link to a sender, after its organisation if it has one.
+ * Returns a link to a sender, after its organisation and its holder's name if it has them.
  * @param {string} address @param {string} [organisation] @param {string} [me] the address of this node
  */
 export function senderLink(address, organisation, me) {
-  return h("span", {}, organisation && [organisationLink(organisation), " "], accountLink(address, me));
+  const label = labelOf(address);
+  return h("span", {}, organisation && [organisationLink(organisation), " "], label && [h("span", { class: "holder" }, label), " "], accountLink(address, me));
 }
 
 /**
