@@ -83,3 +83,14 @@ func TestWaitingVoteIsTheHeadlineOfAHealthyNode(t *testing.T) {
 	b.requireNoWords("the amber summary", `Nothing is wrong`)
 	b.checkWords("waiting-vote")
 }
+
+func TestGovernanceTransactionsDoNotCountAsRecords(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	n := newOffice(t)
+	n.receipt(n.order(northAdmin, chain.AddWriterOrder(n.Rules().SignWriterRequest("north", seedOf(secondWriter)))).ID())
+	b.open(n.url + "/#/network")
+	b.await(`document.querySelector("#rate")?.innerText`)
+	if got := eval[string](b, `document.querySelector("#rate").innerText`); got != "0" {
+		t.Errorf("a ledger without records has %s a minute", got)
+	}
+}

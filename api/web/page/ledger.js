@@ -1,6 +1,7 @@
 // The view Ledger, which takes the place of Network where validators take turns: the members, how many more validators
 // may fail, and the latest records. Blocks may come many times a second, so it shows none and changes once a second.
 
+import { REGISTER } from "./address.js";
 import { get, nodeTime } from "./api.js";
 import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
 import { bytes, clock, count, duration, entrySummary, nodeName, plural, short } from "./format.js";
@@ -9,7 +10,7 @@ import { impactOf } from "./impact.js";
 import { howToJoin } from "./join.js";
 import { memberNames, membersOf, memberTable } from "./members.js";
 import { nodeBalance } from "./nodecoins.js";
-import { perMinute } from "./pace.js";
+import { MINUTE_MS, perMinute } from "./pace.js";
 import { describeMargin, quorumBar } from "./quorum.js";
 import { organisationLink } from "./senders.js";
 import { traits } from "./traits.js";
@@ -113,6 +114,26 @@ function latestRecords(live, signal) {
     h("header", {}, h("h2", {}, "Latest records"), h("a", { href: "#/records" }, "All records")), body);
 }
 
+/**
+ * Returns the records and payments of the last minute. A header also counts governance transactions, so it looks those
+ * up in the history of the system account. Most minutes have none, which the first entry shows.
+ * @param {Live} live @param {AbortSignal} signal
+ */
+async function loadRate(live, signal) {
+  const heads = [...live.heads]; // the history may lack a block that arrives meanwhile
+  const now = nodeTime();
+  if (perMinute(heads, now) === 0) return 0;
+  const governance = [];
+  let query = "limit=1";
+  for (;;) {
+    /** @type {{entries: import("./api.js").HistoryEntry[], next?: string}} */
+    const { entries, next } = await get(`/v1/accounts/${REGISTER}/history?${query}`, signal);
+    governance.push(...entries);
+    if (!next || entries.some((e) => e.timestamp <= now - MINUTE_MS)) return perMinute(heads, now, governance);
+    query = "limit=100&before=" + next;
+  }
+}
+
 /** Returns the summary of the validators, and a function that draws it. */
 function validatorSummary() {
   const numbers = h("div", {});
@@ -190,7 +211,7 @@ export async function show({ live }, main, _args, signal) {
     update(facts, ledgerFacts(status));
     update(join, howToJoin(live));
   };
-  const drawRate = () => setText(rate, count(perMinute(live.heads, nodeTime())));
+  const drawRate = async () => setText(rate, count(await loadRate(live, signal)));
   const refreshAccounts = refresher(3 * REFRESH_MS, signal, async () => {
     await balance?.refresh();
     if (traits.organisations) register = await get("/v1/organisations", signal);
@@ -200,9 +221,9 @@ export async function show({ live }, main, _args, signal) {
   refreshAccounts();
   await live.loadHeads();
   draw();
-  drawRate();
   live.on("status", draw, signal);
-  live.on("status", drawRate, signal);
+  live.on("status", refresher(REFRESH_MS, signal, drawRate), signal);
   for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0 || balance) refreshAccounts(); }, signal);
   live.on("status", () => { if (register?.decided) refreshAccounts(); }, signal);
+  await drawRate().catch(() => setText(rate, "–")); // the next status tries again
 }

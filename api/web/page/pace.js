@@ -7,7 +7,7 @@
 
 const PAUSE = 12; // a miner needs this many times the usual time about once in 160,000 blocks
 const NEIGHBOURS = 5; // on each side of a gap
-const MINUTE_MS = 60_000;
+export const MINUTE_MS = 60_000;
 
 /**
  * Returns the times between blocks without the idle ones: the time since the genesis, which nobody mined, and each
@@ -30,14 +30,18 @@ function medianAround(gaps, i) {
 }
 
 /**
- * Returns the number of transactions in the last minute. If the headers cover only a part of it, their pace counts for
- * all of it. A number above 100 has two significant digits, so that a steady load gives a steady number.
+ * Returns the number of transactions in the last minute, without governance transactions. If the headers cover only a
+ * part of it, their pace counts for all of it. A number above 100 has two significant digits, so that
+ * a steady load gives a steady number.
  * @param {Head[]} heads ascending @param {number} now Unix ms
+ * @param {{block: string}[]} [governance] the governance transactions of at least that minute
  */
-export function perMinute(heads, now) {
+export function perMinute(heads, now, governance = []) {
   if (heads.length === 0) return 0;
   const since = Math.max(now - MINUTE_MS, heads[0].height > 0 ? heads[0].timestamp : 0);
-  const transactions = heads.filter((b) => b.timestamp > since).reduce((sum, b) => sum + b.tx_count, 0);
+  const recent = heads.filter((b) => b.timestamp > since);
+  const hashes = new Set(recent.map((b) => b.hash));
+  const transactions = recent.reduce((sum, b) => sum + b.tx_count, 0) - governance.filter((e) => hashes.has(e.block)).length;
   const rate = Math.round(transactions * MINUTE_MS / Math.max(now - since, 1000));
   return Number(rate.toPrecision(2));
 }
