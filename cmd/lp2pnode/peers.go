@@ -57,15 +57,19 @@ func printPeers(out *printer, peers []client.Peer) {
 	}
 }
 
-// peerReason says why a peer left, was refused or is not asked for blocks.
+// peerReason says why a peer left, was refused, was penalized or is not asked for blocks.
 func peerReason(p client.Peer) string {
 	var parts []string
+	penalty := lastPenalty(p)
 	switch {
 	case p.Reason != "":
 		parts = append(parts, reasonText(p.Reason, p.Detail))
-	case len(p.Events) > 0 && p.PausedUntil.IsZero():
+	case len(p.Events) > 0 && p.PausedUntil.IsZero() && penalty == nil:
 		last := p.Events[len(p.Events)-1]
 		parts = append(parts, fmt.Sprintf("%s %s: %s", last.Event, ago(last.At), last.Reason))
+	}
+	if penalty != nil {
+		parts = append(parts, fmt.Sprintf("penalized %s: %s", ago(penalty.At), reasonText(penalty.Reason, penalty.Detail)))
 	}
 	if time.Until(p.BannedUntil) > 0 {
 		parts = append(parts, "the ban ends "+ago(p.BannedUntil))
@@ -74,6 +78,19 @@ func peerReason(p client.Peer) string {
 		parts = append(parts, "paused for "+durationText(time.Until(p.PausedUntil))+": "+p.PauseReason)
 	}
 	return strings.Join(parts, "; ")
+}
+
+// lastPenalty returns the last event in which a peer broke a rule. It returns nil if there is none, or if a ban gives the reason.
+func lastPenalty(p client.Peer) *client.PeerEvent {
+	if p.Reason == "banned" {
+		return nil
+	}
+	for _, e := range slices.Backward(p.Events) {
+		if e.Event == "penalized" {
+			return &e
+		}
+	}
+	return nil
 }
 
 // reasonText returns a reason with the first part of its detail. After it, errors of libp2p have

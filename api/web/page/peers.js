@@ -21,7 +21,18 @@ const TRANSPORTS = /** @type {Record<string, string>} */ ({
  * @param {Peer} p
  */
 export function reason(p) {
-  return [p.reason || "unknown reason", p.detail].filter((x) => x).join(": ");
+  const why = [p.reason || "unknown reason", p.detail].filter((x) => x).join(": ");
+  const penalty = lastPenalty(p);
+  if (!penalty || p.reason === "banned") return why; // a ban names its own cause
+  return [`${why}; penalized ${ago(Date.parse(penalty.at))}`, penalty.reason, penalty.detail].filter((x) => x).join(": ");
+}
+
+/**
+ * Returns the last event in which a peer broke a rule, if there is one.
+ * @param {Peer} p
+ */
+function lastPenalty({ events = [] }) {
+  return events.filter((e) => e.event === "penalized").at(-1);
 }
 
 /**
@@ -149,6 +160,7 @@ function connectedTable(connected, expected) {
         " ",
         h("code", {}, short(p.id)),
         p.mesh && h("span", { class: "tag" }, "mesh"),
+        lastPenalty(p) && h("span", { class: "tag side" }, "penalized: " + lastPenalty(p)?.reason),
         p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
       h("code", { class: "note" }, p.address || ""),
       h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
