@@ -203,7 +203,7 @@ func (l *Lab) explainReorg(since time.Time) string {
 		return "No block was reverted."
 	}
 	return fmt.Sprintf("%s dropped %s after block %d and took over %d from the others, whose branch has more work. "+
-		"Transactions that only the dropped blocks had wait for a new block.",
+		"If a dropped block had a transaction that the new branch lacks, that transaction returns to the mempool.",
 		list(losers), blocks(lost), fork, won)
 }
 

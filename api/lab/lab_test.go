@@ -70,7 +70,7 @@ func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
 		setPower(nodes[:1], 6*hashPower)
 		until(t, "a heavier branch", func() bool { return leads(nodes[0], nodes[3:]) })
 		text := do(t, l, "join", "")
-		requireWords(t, text, "dmitri, emre and fatima dropped", "more work")
+		requireWords(t, text, "dmitri, emre and fatima dropped", "more work", "returns to the mempool")
 		var seconds float64
 		if _, err := fmt.Sscanf(text, "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
 			t.Errorf("want one chain within 5 s, got %q", text)

@@ -176,7 +176,7 @@ func TestAdministratorAdmitsAndRevokesAClerkAcrossAnOutageAndAReload(t *testing.
 	nodes[2].restarted()
 	admin.awaitText("#outcomes", "Cleo now writes for north.")
 	admin.await(`!document.querySelector(".unsettled") && document.querySelectorAll("tbody button").length === 2`)
-	anna.awaitText("#admission", "it is a retired key of north")
+	anna.awaitText("#admission", "it is a revoked key of north")
 
 	_, ben := keyOf(secondWriter)
 	_, cleo := keyOf(thirdWriter)

@@ -89,7 +89,7 @@ func TestRefusedRecordSaysWhyAndIsNotSentAgain(t *testing.T) {
 	n.receipt(n.order(northAdmin, chain.RevokeWriterOrder(key, 0)).ID())
 	b.open(n.url + "/")
 	b.awaitRow("a", "failed")
-	b.awaitText("#admission", "it is a retired key of north")
+	b.awaitText("#admission", "it is a revoked key of north")
 	b.checkWords("refused")
 	if left := eval[int](b, `new Promise((done) => { indexedDB.open("lp2pnode").onsuccess = (e) => {
 		e.target.result.transaction("entries").objectStore("entries").count().onsuccess = (e) => done(e.target.result); }; })`); left != 0 {

@@ -39,7 +39,7 @@ func TestPageShowsEveryVoteUntilItsBlockIsFinal(t *testing.T) {
 	b.awaitText("#votes", "west")
 	b.requireNoWords("the view of another organisation", `None\.`)
 	b.view("#/network")
-	b.awaitText("#health.busy", "Recording works, but a vote to end this ledger is open. 2 votes of the validators are open.")
+	b.awaitText("#health.busy", "Recording works, but a governance vote to end this ledger is open. 2 governance votes are open.")
 	b.checkWords("open-votes")
 
 	nodes[2].stop()

@@ -90,8 +90,8 @@ function voteSummary({ votes: ballots = [], waiting_votes: waiting = [] }) {
   const votes = joinApplications(ballots);
   const decided = votes.find((vote) => vote.decided_at);
   if (decided) return `The validators have decided to ${decided.goal}, but that is not final yet.`;
-  if (waiting.length > 0) return "A vote waits for this node’s operator.";
-  if (votes.length > 1) return `${count(votes.length)} votes of the validators are open.`;
+  if (waiting.length > 0) return "A governance vote waits for this node’s operator.";
+  if (votes.length > 1) return `${count(votes.length)} governance votes are open.`;
   const other = votes.find((vote) => vote.kind !== "end"); // impactOf tells of the end
   return other ? `The validators are voting on whether to ${other.goal}.` : "";
 }

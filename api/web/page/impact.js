@@ -169,5 +169,5 @@ export function impactOf(st, validators) {
   const needsOperator = codes.size > 0 || st.duplicate || st.time_warning || all.some(({ state }) => state === "equivocated");
   if (needsOperator) return { recording: "works", words: "Recording works, but this node needs its operator’s attention." };
   const mayEnd = st.votes?.some((vote) => vote.kind === "end");
-  return { recording: "works", words: mayEnd ? "Recording works, but a vote to end this ledger is open." : "" };
+  return { recording: "works", words: mayEnd ? "Recording works, but a governance vote to end this ledger is open." : "" };
 }

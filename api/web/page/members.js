@@ -23,7 +23,7 @@ const STATES = {
   keyless: { label: "", tone: "" }, // it has no row
 };
 
-const ADMISSIONS = { admitted: "may record", proposed: "awaits votes", removed: "removed" };
+const ADMISSIONS = { admitted: "may record", proposed: "awaits admission", removed: "removed" };
 
 /**
  * Returns the members by name. A validator shares the row of the organisation that has founded the ledger with it, or

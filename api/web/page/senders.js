@@ -57,7 +57,7 @@ export function txSummary(tx) {
   if (o.add) return `Adds the key ${short(o.add)} to ${o.organisation}`;
   if (o.administrator) return `Votes for ${short(o.administrator)} as administration key of ${o.organisation}`;
   if (!o.revoke) return `Votes to remove ${o.remove}`;
-  return `Revokes the key ${short(o.revoke)} as ${o.stolen_since ? "stolen since block " + count(o.stolen_since) : "retired"}`;
+  return `Revokes the key ${short(o.revoke)}${o.stolen_since ? " as stolen since block " + count(o.stolen_since) : ""}`;
 }
 
 /**

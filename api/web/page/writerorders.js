@@ -78,9 +78,9 @@ export async function readOrder(text, organisation, genesis) {
 export function whyNeedless(order, organisation, { writer, waiting, isCandidate, finalHeight }) {
   const notFinal = (/** @type {number} */ height) => height > finalHeight ? ", but the validators have not made that final yet." : ".";
   const earlier = waiting.find((other) => addressIn(other) === addressIn(order));
-  if (earlier) return `An order to ${earlier.add ? "admit" : "revoke"} this key is already waiting for the validators.`;
+  if (earlier) return `A governance transaction to ${earlier.add ? "admit" : "revoke"} this key is already waiting for the validators.`;
   if (writer && writer.organisation !== organisation) throw new Error(`This key belongs to ${writer.organisation}, and not to ${organisation}.`);
-  if (writer?.state === "administrator") throw new Error("This is the administration key, which only a vote of the validators replaces.");
+  if (writer?.state === "administrator") throw new Error("This is the administration key, which only a governance vote replaces.");
   if (!writer || writer.state === "proposed") {
     if (order.revoke) throw new Error("This key is not admitted. To admit it, paste the whole line that its holder has sent.");
     if (isCandidate) throw new Error("The validators are voting on this key as an administration key. A writer needs another key.");
@@ -168,7 +168,7 @@ export async function submitOrder(signed) {
   try {
     return (await post("/v1/transactions", signed)).id;
   } catch (error) {
-    throw new Error(`The order was not confirmed, because ${/** @type {Error} */ (error).message}. It is safe to try again.`);
+    throw new Error(`The governance transaction was not confirmed, because ${/** @type {Error} */ (error).message}. It is safe to try again.`);
   }
 }
 
@@ -184,7 +184,7 @@ export async function awaitFinal(live, id, signal) {
     const tx = await get("/v1/transactions/" + id).catch(() => null);
     if (tx?.included?.final) return;
     const isKnown = tx?.included || tx?.pending;
-    if (tx && !isKnown && !tx.behind_code) throw new Error("The node has dropped the order. Check the list of keys, and try again.");
+    if (tx && !isKnown && !tx.behind_code) throw new Error("The node has dropped the governance transaction. Check the list of keys, and try again.");
     await changed;
   }
 }

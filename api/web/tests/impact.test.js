@@ -140,7 +140,7 @@ test("no record is promised once the validators have decided to end the ledger",
 
 test("an open vote to end the ledger is not shown in green", () => {
   const st = { ...status([]), votes: [{ kind: "end" }, { kind: "validator", decided_at: 12 }] };
-  assert.deepEqual(impactOf(st, ALL_UP), { recording: "works", words: "Recording works, but a vote to end this ledger is open." });
+  assert.deepEqual(impactOf(st, ALL_UP), { recording: "works", words: "Recording works, but a governance vote to end this ledger is open." });
   assert.deepEqual(indicatorOf(st, ALL_UP), { word: "live", tone: "busy" });
 });
 

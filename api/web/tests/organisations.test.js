@@ -39,9 +39,9 @@ test("a key that cannot write learns why, and whom it can ask", () => {
     [undefined, "", /not admitted yet/, ["north", "south"]],
     ["north", "writer", /^$/, []],
     ["north", "administrator", /^$/, []],
-    ["north", "proposed", /more votes/, ["north"]],
-    ["east", "proposed", /more votes/, []],
-    ["north", "retired", /retired key of north.*new key/, []],
+    ["north", "proposed", /more governance votes/, ["north"]],
+    ["east", "proposed", /more governance votes/, []],
+    ["north", "retired", /revoked key of north.*new key/, []],
     ["north", "stolen", /stolen since block 7/, []],
     ["gone", "writer", /have removed gone/, []],
   ]) {
@@ -58,7 +58,7 @@ test("only an order on a chain with organisations is described as one", () => {
   assert.match(txSummary(first[0]), /^Adds the key …\w+ to north$/);
   assert.match(txSummary(first[4]), /^Votes for …\w+ as administration key of east$/);
   assert.match(txSummary(third[0]), /as stolen since block 2$/);
-  assert.match(txSummary(third[1]), /as retired$/);
+  assert.match(txSummary(third[1]), /^Revokes the key \S+$/);
   assert.equal(txSummary({ to: REGISTER, data: '{"remove":"east"}' }), "Votes to remove east");
   assert.match(txSummary({ ...first[0], to: "" }), /^{"add"/);
   traits.organisations = false;

@@ -72,7 +72,7 @@ test("each state of a key gives an order, a note or a refusal", () => {
   };
   for (const [writer, more, toAdd, toRevoke] of [
     [undefined, {}, /^send/, /^refused.*not admitted/],
-    [undefined, { waiting: [ADD] }, /^An order to admit/, /^An order to admit/],
+    [undefined, { waiting: [ADD] }, /^A governance transaction to admit/, /^A governance transaction to admit/],
     [undefined, { waiting: [{ revoke: admin.address }] }, /^send/, /^refused/],
     [{ state: "proposed" }, {}, /^send/, /^refused.*not admitted/],
     [{ state: "proposed" }, { isCandidate: true }, /^refused.*voting/, /^refused/],
