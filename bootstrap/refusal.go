@@ -17,10 +17,10 @@ import (
 
 const (
 	closesProblem = "the last connection lasted only seconds"
-	closesFix     = "if that repeats, read its log; if its network admits only members, ask the owner for an invitation, which lp2pnode invite prints, and pass that to lp2pnode join"
+	closesFix     = "if that repeats, read its log, because it may have banned this node; if its network admits only members, ask the owner for an invitation, which lp2pnode invite prints, and pass that to lp2pnode join"
 
-	rejectsProblem = "it answers, but closes each connection before the handshake, as a member does with a node that is not on its list"
-	rejectsFix     = "if its network admits only members, this node may have been removed: " + problems.NewInvitation + "; " + problems.OlderList + "; otherwise read its log"
+	rejectsProblem = "it answers, but closes each connection before the handshake, as it would with a banned node, or with a node that is not on its list of members"
+	rejectsFix     = "it may have banned this node, which lp2pnode peers shows there; if its network admits only members, this node may have been removed: " + problems.NewInvitation + "; " + problems.OlderList + "; otherwise read its log"
 )
 
 // rejects reports whether a peer has accepted several connections in a row, and closed each before the handshake.

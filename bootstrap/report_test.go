@@ -65,7 +65,7 @@ func TestEachCauseHasItsOwnWarning(t *testing.T) {
 			c.report(c.entries[i], f, time.Unix(1_793_491_200+second, 0))
 		}
 	}
-	if strings.Count(log.String(), "WARN") != 3 || !log.has("entry=a.test also=b.test ", "may have been removed") {
+	if strings.Count(log.String(), "WARN") != 3 || !log.has("entry=a.test also=b.test ", "may have banned this node", "may have been removed") {
 		t.Errorf("want three warnings, got\n%s", log)
 	}
 }

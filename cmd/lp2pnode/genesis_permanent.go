@@ -10,6 +10,9 @@ import (
 // printPermanent says which choices of a genesis nobody can change later.
 func printPermanent(out *printer, p chain.Params) {
 	blocks := fmt.Sprintf("are mined, about every %s (pow)", p.BlockInterval())
+	if p.RetargetWindow == 0 {
+		blocks = "are mined at a constant difficulty, so their pace depends on the hash rate (pow)"
+	}
 	if p.ByTurns() {
 		blocks = fmt.Sprintf("are made by the validators in turns of %s (%s)", p.BlockInterval(), p.Consensus)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net"
 	"runtime"
 	"slices"
@@ -248,8 +249,12 @@ func (c *checker) checkClock(context.Context) []Result {
 		return nil
 	}
 	offset := p2p.MedianOffset(c.offsets).Round(time.Millisecond)
-	if offset.Abs() > maxOffset {
-		return []Result{problem(fix, "the clocks of %d other nodes differ from this one by %s", len(c.offsets), offset)}
+	others := fmt.Sprintf("the clocks of %d other nodes", len(c.offsets))
+	if len(c.offsets) == 1 {
+		others = "the clock of 1 other node"
 	}
-	return []Result{ok("%s off the clocks of %d other nodes", offset, len(c.offsets))}
+	if offset.Abs() > maxOffset {
+		return []Result{problem(fix, "this clock differs from %s by %s", others, offset)}
+	}
+	return []Result{ok("%s off %s", offset, others)}
 }

@@ -106,6 +106,8 @@ func checkClock(f *Facts) Check {
 		return passed("clock", "%s", c.Warning)
 	case c.Peers == 0:
 		return passed("clock", "no peer to compare it with")
+	case c.Peers == 1:
+		return passed("clock", "%s off the clock of 1 peer", -c.Offset.Round(time.Millisecond))
 	default:
 		return passed("clock", "%s off the median of %d peers", -c.Offset.Round(time.Millisecond), c.Peers)
 	}

@@ -56,3 +56,11 @@ func TestMoreThanAThirdOfTheValidatorsConfirmAClock(t *testing.T) {
 		t.Error("want a clock that two of seven validators cannot confirm against the bootstrap peers, but three can")
 	}
 }
+
+func TestOnePeerHasNoMedian(t *testing.T) {
+	var f Facts
+	f.Clock.Peers = 1
+	if got := checkClock(&f).Detail; got != "0s off the clock of 1 peer" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -20,7 +20,7 @@ func checkPeers(f *Facts) Check {
 	case p.HasEntries && p.LacksRecovery:
 		return failed(condition.NoPeers, recoveryFix, "none connected; %s", unknownRecovery)
 	case p.HasEntries:
-		const fix = "run lp2pnode peers: it says why the bootstrap addresses fail. If they close the connection, their network may admit only members: ask for an invitation"
+		const fix = "run lp2pnode peers: it says why the bootstrap addresses fail. If they close the connection, they may have banned this node, or their network may admit only members, in which case ask for an invitation"
 		return failed(condition.NoPeers, fix, "none connected")
 	case p.missesRemembered(): // they may be off by design, so the node stays ready
 		return passed("peers", "%s", p.Isolation)
