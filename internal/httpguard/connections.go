@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/internal/tcpstat"
 )
 
 // maxConnections bounds the memory of connections, however many files the process may open.
@@ -76,7 +78,8 @@ func limitConnections(server *http.Server, l net.Listener, limit func() int, log
 	handler := server.Handler
 	server.ConnState = c.setState
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, connKey{}, requestConn{c, conn})
+		hasCounts := sync.OnceValue(func() bool { return tcpstat.IsAvailable(conn) })
+		return context.WithValue(ctx, connKey{}, requestConn{c, conn, hasCounts})
 	}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer c.update(r.Context().Value(connKey{}).(requestConn).conn, c.endHijacked)
@@ -92,8 +95,9 @@ func limitConnections(server *http.Server, l net.Listener, limit func() int, log
 type connKey struct{}
 
 type requestConn struct {
-	all  *connections
-	conn net.Conn
+	all       *connections
+	conn      net.Conn
+	hasCounts func() bool // asks the kernel only for the first request, because that costs a tenth of a small one
 }
 
 // KeepOpen protects the connection of a request until it is answered.

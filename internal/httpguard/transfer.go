@@ -80,9 +80,9 @@ func LimitTransfers(handler http.Handler, readSilence time.Duration) http.Handle
 		t := &Transfer{control: *http.NewResponseController(w), piece: pieceBytes, readSilence: readSilence}
 		if rc, ok := r.Context().Value(connKey{}).(requestConn); ok {
 			t.conn = rc.conn
-		}
-		if tcpstat.IsAvailable(t.conn) {
-			t.piece = SlowBytes
+			if rc.hasCounts() {
+				t.piece = SlowBytes
+			}
 		}
 		r = r.WithContext(context.WithValue(r.Context(), transferKey{}, t)) // net/http has to find its own body in the original
 		if r.Body == nil || r.Body == http.NoBody {

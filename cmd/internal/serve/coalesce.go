@@ -54,6 +54,7 @@ func writeAtOnce(w http.ResponseWriter, r *http.Request, body []byte) {
 		_, _ = w.Write(body)
 		return
 	}
+	w = innermost(w) // The request has been read, so collecting the answer does not wait for the client.
 	answer := answerBuffers.Get().(*[]byte)
 	defer answerBuffers.Put(answer)
 	*answer, conn.collected = (*answer)[:0], answer
@@ -63,4 +64,12 @@ func writeAtOnce(w http.ResponseWriter, r *http.Request, body []byte) {
 	if _, err := httpguard.TransferOf(r.Context()).Writer(conn).Write(*answer); err != nil {
 		_ = conn.Close() // net/http has seen no error, and would take another request
 	}
+}
+
+// innermost returns the ResponseWriter of net/http itself.
+func innermost(w http.ResponseWriter) http.ResponseWriter {
+	if outer, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
+		return innermost(outer.Unwrap())
+	}
+	return w
 }

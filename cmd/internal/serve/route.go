@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -87,20 +88,36 @@ func (route *Route) refuse(w http.ResponseWriter, r *http.Request) {
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = httpguard.ProbeAsGet(r)
 	out := &statusWriter{ResponseWriter: w}
-	h := out.Header()
-	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	switch {
-	case !s.hosts.Allow(r.Host, httpguard.ByLoopback(r)):
-		WriteProblem(out, http.StatusForbidden, "unknown_host", fmt.Sprintf("unknown host %.100q: call the server localhost or by its IP address, or allow the name with --hosts", r.Host))
-	case s.origin.Check(r) != nil:
-		WriteProblem(out, http.StatusForbidden, "other_origin", "web pages cannot record: call the server from your own server, which keeps the token")
-	default:
+	if s.admit(out, r) {
 		s.mux.ServeHTTP(out, r)
 	}
+	s.count(r, cmp.Or(out.status, http.StatusOK))
+}
+
+// usualHeaders are in every answer. Their values are shared, which saves an allocation for each.
+var usualHeaders = http.Header{
+	"Cache-Control":           {"no-store"},
+	"Content-Security-Policy": {"default-src 'none'; frame-ancestors 'none'"},
+	"X-Content-Type-Options":  {"nosniff"},
+}
+
+// admit sets the headers of every answer. It answers a request for another host or from a web page, and then reports false.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
+	maps.Copy(w.Header(), usualHeaders)
+	switch {
+	case !s.hosts.Allow(r.Host, httpguard.ByLoopback(r)):
+		WriteProblem(w, http.StatusForbidden, "unknown_host", fmt.Sprintf("unknown host %.100q: call the server localhost or by its IP address, or allow the name with --hosts", r.Host))
+	case s.origin.Check(r) != nil:
+		WriteProblem(w, http.StatusForbidden, "other_origin", "web pages cannot record: call the server from your own server, which keeps the token")
+	default:
+		return true
+	}
+	return false
+}
+
+func (s *Server) count(r *http.Request, status int) {
 	_, path, _ := strings.Cut(r.Pattern, " ")
-	s.metrics.requests.WithLabelValues(cmp.Or(path, "other"), strconv.Itoa(cmp.Or(out.status, http.StatusOK))).Inc()
+	s.metrics.requests.WithLabelValues(cmp.Or(path, "other"), strconv.Itoa(status)).Inc()
 }
 
 // noRoute answers a request that matches no route.
