@@ -14,7 +14,7 @@ import (
 // while there are none. Between nodes with pulses, a new stream therefore rests until something happens, and only then
 // do its lifetime and its floor begin.
 
-// txRest ends the rest of all streams when a node learns of a transaction or gets a new peer.
+// txRest ends the rest of several streams at once.
 type txRest struct {
 	mu    sync.Mutex
 	ended chan struct{} // guarded by mu; nil if nobody waits

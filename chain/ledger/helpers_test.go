@@ -95,7 +95,14 @@ func newWorldOn(t testing.TB, disk vfs.FS, change ...func(*chain.Params)) *world
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := w.store.Verify(context.Background(), nil); err != nil && !errors.Is(err, store.ErrFailed) {
+		var last uint64
+		inOnePass := func(done, _ uint64) {
+			if done < last {
+				t.Error("the verification needs a second pass")
+			}
+			last = done
+		}
+		if err := w.store.Verify(context.Background(), inOnePass); err != nil && !errors.Is(err, store.ErrFailed) {
 			t.Errorf("the store does not verify: %v", err)
 		}
 		_ = w.store.Close()

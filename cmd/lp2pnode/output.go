@@ -241,6 +241,7 @@ type progress struct {
 	task  string
 	began time.Time
 	shown time.Time
+	done  uint64
 }
 
 func (c *cli) progress(task string) *progress {
@@ -266,6 +267,10 @@ const progressInterval = 100 * time.Millisecond
 
 // show draws a bar for done of total parts.
 func (p *progress) show(done, total uint64) {
+	if done < p.done { // A second pass has begun.
+		p.began = time.Now()
+	}
+	p.done = done
 	if p.width == 0 || total == 0 || (done < total && time.Since(p.shown) < progressInterval) {
 		return
 	}
