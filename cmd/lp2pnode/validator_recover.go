@@ -192,7 +192,7 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.out.printf("adopted recovery %s: %s\nStart the node again. If it is a validator that has lost its disk, first run lp2pnode validator resume.\n", f.Hash(), recoveryText(f))
+	c.out.printf("adopted recovery %s: %s\nStart the node again. If it is a validator that has lost its disk, and this recovery was created after that loss, first run lp2pnode validator resume.\n", f.Hash(), recoveryText(f))
 	if len(f.Blocks) > 0 {
 		c.out.printf("Receipts that lead to a block after block %d are out of date: get new ones with lp2pnode receipt ID.\n"+
 			"If an application has applied such a block, remove its directory. It then builds its state again.\n", f.Kept())

@@ -19,5 +19,5 @@ func Owns(dir string) bool {
 	return false
 }
 
-// IsHiddenFromOwner reports false, because only the owners of Unix can tell.
+// IsHiddenFromOwner reports false, because the check needs Unix file ownership.
 func IsHiddenFromOwner(_, _ string) bool { return false }

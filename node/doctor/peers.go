@@ -254,7 +254,7 @@ func (c *checker) checkClock(context.Context) []Result {
 		others = "the clock of 1 other node"
 	}
 	if offset.Abs() > maxOffset {
-		return []Result{problem(fix, "this clock differs from %s by %s", others, offset)}
+		return []Result{problem(fix, "this clock differs from %s by %s", others, -offset)}
 	}
-	return []Result{ok("%s off %s", offset, others)}
+	return []Result{ok("%s off %s", -offset, others)}
 }

@@ -211,7 +211,7 @@ export async function show({ live }, main, _args, signal) {
     update(facts, ledgerFacts(status));
     update(join, howToJoin(live));
   };
-  const drawRate = async () => setText(rate, count(await loadRate(live, signal)));
+  const drawRate = async () => setText(rate, await loadRate(live, signal).then(count, () => "–")); // the next status tries again
   const refreshAccounts = refresher(3 * REFRESH_MS, signal, async () => {
     await balance?.refresh();
     if (traits.organisations) register = await get("/v1/organisations", signal);
@@ -225,5 +225,5 @@ export async function show({ live }, main, _args, signal) {
   live.on("status", refresher(REFRESH_MS, signal, drawRate), signal);
   for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0 || balance) refreshAccounts(); }, signal);
   live.on("status", () => { if (register?.decided) refreshAccounts(); }, signal);
-  await drawRate().catch(() => setText(rate, "–")); // the next status tries again
+  await drawRate();
 }

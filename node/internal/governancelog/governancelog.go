@@ -60,6 +60,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
+			w.compare() // The next start would take the new state for granted.
 			return
 		case <-tick:
 			w.update()
@@ -68,10 +69,13 @@ func (w *Watcher) Run(ctx context.Context) {
 }
 
 func (w *Watcher) update() {
-	final := w.cfg.Final()
-	if w.last != nil && (final.Cursor == w.last.block || !w.cfg.IsSynced()) {
-		return
+	if w.last == nil || w.cfg.Final().Cursor != w.last.block && w.cfg.IsSynced() {
+		w.compare()
 	}
+}
+
+func (w *Watcher) compare() {
+	final := w.cfg.Final()
 	organisations, err := w.organisationsAt(final.Height)
 	if err != nil { // The next call tries again, and a damaged store has a check of its own.
 		w.cfg.Logger.Debug("cannot read the organisations", "error", err)
