@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -40,8 +41,28 @@ func (r *routes) withLookupState(ctx huma.Context, next func(huma.Context)) {
 
 // markKnownBehind adds chainview.KnownBehindHeader to a response.
 func (r *routes) markKnownBehind(ctx huma.Context, next func(huma.Context)) {
-	ctx.SetHeader(chainview.KnownBehindHeader, cmp.Or(whyKnownBehind(r.node), "no"))
+	var why string
+	if ctx.Method() == http.MethodPost && ctx.Operation().Path == submitPath {
+		why = r.whyBehindLately()
+	} else {
+		why = whyKnownBehind(r.node)
+	}
+	ctx.SetHeader(chainview.KnownBehindHeader, cmp.Or(why, "no"))
 	next(ctx)
+}
+
+// whyBehindLately is whyKnownBehind for thousands of submissions a second, whose answers deny nothing. A good result
+// counts for a moment.
+func (r *routes) whyBehindLately() string {
+	const lifetime = 5 * time.Millisecond
+	if last := r.lastCurrent.Load(); last != nil && time.Since(*last) < lifetime {
+		return ""
+	}
+	why := whyKnownBehind(r.node)
+	if why == "" {
+		r.lastCurrent.Store(new(time.Now()))
+	}
+	return why
 }
 
 // whyKnownBehind returns the reason for which the node's status says that it is behind or not synced, or "". Even

@@ -133,6 +133,14 @@ func newServer(cfg Config, handler http.Handler) *Server {
 	return s
 }
 
+// usualHeaders are in every answer, unless its handler replaces them. Their values are shared, which saves an allocation for each.
+var usualHeaders = http.Header{
+	"Cache-Control":                {"no-store"},
+	"Content-Security-Policy":      {"default-src 'none'; frame-ancestors 'none'"},
+	"Cross-Origin-Resource-Policy": {"same-origin"},
+	"X-Content-Type-Options":       {"nosniff"},
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if httpguard.TransferOf(r.Context()) == nil { // a program has mounted the API in a server of its own
@@ -148,10 +156,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() { s.responses[max(out.status, http.StatusOK)/100].Inc() }()
 	defer s.recoverPanic(out, r)
 	h := out.Header()
-	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("X-Content-Type-Options", "nosniff")
+	maps.Copy(h, usualHeaders)
 	s.access.cors.SetHeaders(h, r)
 	r, who, done := s.access.identify(httpguard.ProbeAsGet(r))
 	defer done()
