@@ -15,13 +15,22 @@ const runningSystemctl = `#!/bin/bash
 [ "$1" != show ] || exit 0
 cd "$ROOT"
 is_active() { grep -qs '^State:.[^Z]' "/proc/$(cat "units/$unit.pid" 2>/dev/null)/status"; }
+banners() { grep -c '^peer id ' "units/$unit.log"; }
 for unit in "${@:2}"; do
 	[[ $unit != --now && $unit != *.timer ]] || continue
 	case $1 in
 	is-enabled) [ -e "enabled-$unit" ]; exit ;;
 	is-active) is_active; exit ;;
 	enable) touch "enabled-$unit" ;&
-	start) is_active || { "units/$unit" >>"units/$unit.log" 2>&1 9>&- & echo $! >"units/$unit.pid"; } ;;
+	start)
+		! is_active || continue
+		touch "units/$unit.log"
+		before=$(banners)
+		"units/$unit" >>"units/$unit.log" 2>&1 9>&- &
+		echo $! >"units/$unit.pid"
+		# As with Type=notify, the start ends when the node is ready. Before that, doctor could take its lock.
+		while [ "$unit" = lp2pnode ] && [ "$(banners)" = "$before" ]; do is_active || exit 1; sleep 0.02; done
+		;;
 	disable) rm -f "enabled-$unit" ;&
 	stop) ! is_active || kill "$(cat "units/$unit.pid")"; while is_active; do sleep 0.02; done; rm -f "units/$unit.pid" ;;
 	*) exit 99 ;;
