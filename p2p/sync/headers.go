@@ -276,6 +276,9 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 		s.noteLack(h.peer, s.required(), h.certified)
 		return errOvertaken
 	}
+	if h.confirmed && s.hasLeftClaim(ctx, h.peer) {
+		return errReorged
+	}
 	if h.confirmed {
 		return reputation.Errorf(reputation.ReasonFalseWork, "its headers end with less work than the %s that it claimed", h.peer.Head.Work)
 	}
@@ -288,6 +291,16 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	}
 	h.peer.Head, h.confirmed, h.ended = head, true, false
 	return nil
+}
+
+// hasLeftClaim reports whether a peer now has another tip than it has claimed. Votes can move an honest peer to a branch
+// with less work, and on a slow link that may happen between its status and its headers.
+func (s *Syncer) hasLeftClaim(ctx context.Context, p Peer) bool {
+	if len(s.cfg.Rules.Params.Validators) == 0 {
+		return false
+	}
+	head, err := s.net.AskStatus(ctx, p)
+	return err == nil && head.Tip != p.Head.Tip
 }
 
 // lacksOnlyFinality reports whether a claim is better than ours only because of a later final block that

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -78,6 +79,25 @@ func TestFinalBlockWithoutACertificateIsNoFalseWork(t *testing.T) {
 			t.Errorf("want one request for the status, got %d", got)
 		}
 	})
+}
+
+func TestPeerThatVotesMoveAfterItsSecondStatusIsNoLiar(t *testing.T) {
+	for moves, want := range map[bool]reputation.Reason{true: reputation.ReasonBroken, false: reputation.ReasonFalseWork} {
+		synctest.Test(t, func(t *testing.T) {
+			rules := testRules(t)
+			ours, theirs, notarized := extend(rules, nil, 10, "ours"), extend(rules, nil, 5, "theirs"), extend(rules, nil, 6, "notarized")
+			rules.Params.Validators = chain.Validators{"somebody": 1}
+			n := startNode(t, rules, ours)
+			p := &testPeer{blocks: theirs}
+			if moves {
+				n.before(p, "status", 2, func() { n.reorg(p, notarized, chain.Cursor{}) })
+			}
+			n.connect(1000, p)
+			if got := n.pauseReason(p, time.Second); got != want {
+				t.Errorf("paused for %q, want %q", got, want)
+			}
+		})
+	}
 }
 
 func TestCertificateThatComesAfterItsHeaderIsFollowed(t *testing.T) {
