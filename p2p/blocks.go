@@ -189,6 +189,7 @@ func (g *gossip) publishLoop(ctx context.Context) {
 			}
 			continue
 		}
+		n.txRelay.republish(wiring.Of(n).TakeReverted())
 		for _, tx := range n.pool.UnblockedTransactions() {
 			n.PublishTransaction(tx)
 		}

@@ -66,6 +66,7 @@ func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.Compact
 	}
 	request := blockTxsRequest{Block: b.Hash, Missing: bitmap.New(b.TxCount, missing), Type: "parts"}
 	want := downloads.Want{Kind: downloads.Blocks, Peer: id, Keys: []chain.Hash{b.Hash}}
+	want.IsVouchedFor = n.ledger.Final().Validators[b.Miner] > 0
 	want.IsNeedless = func() bool { return n.has(b.Hash) }
 	// The block's size is unknown, so this is the share of a full one, which compression halves.
 	want.HeadStart = int64(n.rules.Params.MaxBlockBytes / 2 * (b.TxCount - uint64(len(missing))) / b.TxCount)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
 // stream is a stream of yamux whose Write waits for room in the window of its connection.
@@ -16,6 +18,7 @@ type stream struct {
 	deadline atomic.Pointer[time.Time] // for writing; nil or zero if there is none
 	ended    chan struct{}
 	ending   sync.Once
+	isNew    atomic.Bool // the peer has opened it, and it has had no deadline yet
 }
 
 func (c *conn) pace(st network.MuxedStream, err error) (network.MuxedStream, error) {
@@ -89,7 +92,12 @@ func (c *conn) queued(bytes int) {
 	c.window.queued += int64(bytes)
 }
 
+// SetDeadline extends the first deadline of a peer's stream on a jammed link. That is the ten seconds in which libp2p
+// wants to agree on the protocol. It ignores a write that misses them, and the peer would get an answer without its beginning.
 func (s *stream) SetDeadline(t time.Time) error {
+	if s.isNew.Swap(false) && !t.IsZero() && s.conn.IsJammed() {
+		t = t.Add(transfer.Grace)
+	}
 	s.deadline.Store(&t)
 	return s.MuxedStream.SetDeadline(t)
 }

@@ -237,6 +237,29 @@ func TestSlowNodeCatchesUpAfterABurst(t *testing.T) {
 	})
 }
 
+// TestSlowValidatorsWaitForALargeBlock has a quorum that needs one of two slow validators.
+func TestSlowValidatorsWaitForALargeBlock(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLinks(t, 1, 4, 4, append(behindSlowLink(2, 48), kbits(48)))
+		txs, size := l.burst(l.Nodes[0], largeRecord)
+		needed := linkTime(size, 48_000)
+		height := func() int { return int(l.Nodes[3].Ledger().Tip().Tip.Height) }
+		time.Sleep(needed / 3)
+		before := height()
+		time.Sleep(2 * needed / 3)
+		rivals := height() - before
+		l.logf("%d rival blocks", rivals)
+		if rivals > 4 {
+			t.Error("want hardly any while the large block is on its way")
+		}
+		for _, n := range l.Nodes {
+			l.awaitRecords(n, txs, time.Now().Add(10*needed))
+		}
+		l.requireNoBlame()
+	})
+}
+
 // drawLink draws each direction of a link from 32 kbit/s to 1 Gbit/s, on a logarithmic scale.
 func drawLink(rng *rand.Rand) simnet.Bandwidth {
 	draw := func() float64 { return 32e3 * math.Pow(1e9/32e3, rng.Float64()) }

@@ -66,6 +66,8 @@ type Want struct {
 	HeadStart int64
 	// IsSlow is whether round trips to the peer wait in a queue.
 	IsSlow bool
+	// IsVouchedFor is whether a validator has signed the block, or the peer is no stranger.
+	IsVouchedFor bool
 	// IsNeedless reports whether the download brings only what the node has. It may be nil.
 	IsNeedless func() bool
 }
@@ -202,6 +204,13 @@ func (t *Table) Await(ctx context.Context, want Want) (isAlone bool) {
 		}
 	}
 	return isAlone
+}
+
+// AwaitsBlock reports whether a download that is vouched for has outlasted its trial.
+func (t *Table) AwaitsBlock() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.running, func(d *Download) bool { return d.want.IsVouchedFor && time.Since(d.began) >= Trial })
 }
 
 // check makes a download give way if it has to, and otherwise schedules the next check.

@@ -83,6 +83,25 @@ func TestWhichDownloadGivesWay(t *testing.T) {
 	}
 }
 
+func TestOnlyALateBlockThatIsVouchedForIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &Table{}
+		begin(t, table, block("stranger", 1), 1000)
+		time.Sleep(2 * Trial)
+		want := block("validator", 2)
+		want.IsVouchedFor = true
+		begin(t, table, want, 1000)
+		time.Sleep(Trial / 2)
+		if table.AwaitsBlock() {
+			t.Error("want no wait for a stranger's block, or for one that is not late")
+		}
+		time.Sleep(Trial)
+		if !table.AwaitsBlock() {
+			t.Error("want a wait for the late block")
+		}
+	})
+}
+
 func TestOneOfEqualDownloadsGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &Table{}
