@@ -176,7 +176,7 @@ func (r *remote) answerPulse(ctx context.Context, st network.Stream) error {
 		r.pulsed = time.Now()
 		r.n.mu.Unlock()
 		r.ensureGossip()
-	case r.n.cfg.Finality != nil: // Only the side that asks for a status catches up with decisions.
+	case r.n.cfg.Finality != nil && !r.isTrailing(): // Only the side that asks for a status catches up with decisions.
 		signal(r.refresh)
 	}
 	return nil
