@@ -32,6 +32,9 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "choice")); err == nil {
 		newProgram(t, path, dir).resumeChoice()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "applicant")); err == nil {
+		p.checkApplicant()
+	}
 	for chain := range kept.Chains {
 		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {
 			flags := "--genesis " + chain + "/genesis.json --data-dir scratch/" + export

@@ -50,6 +50,7 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command chain use"] {
 		parts["choice"] = (*program).useChoice
 	}
+	parts["applicant"] = (*program).useApplicant // The releases that lack it are frozen already.
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
