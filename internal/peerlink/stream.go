@@ -1,6 +1,7 @@
 package peerlink
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -92,14 +93,18 @@ func (c *conn) queued(bytes int) {
 	c.window.queued += int64(bytes)
 }
 
-// SetDeadline extends the first deadline of a peer's stream on a jammed link. That is the ten seconds in which libp2p
-// wants to agree on the protocol. It ignores a write that misses them, and the peer would get an answer without its beginning.
+// SetDeadline extends the first deadline of a peer's stream, which is the ten seconds in which libp2p wants to agree on
+// the protocol. libp2p ignores a write that misses them, so the peer would get an answer without its beginning. Reads get
+// more time only on a jammed link, where the peer's own write may have to wait.
 func (s *stream) SetDeadline(t time.Time) error {
-	if s.isNew.Swap(false) && !t.IsZero() && s.conn.IsJammed() {
-		t = t.Add(transfer.Grace)
+	read, write := t, t
+	if s.isNew.Swap(false) && !t.IsZero() {
+		write = t.Add(transfer.Grace)
+		if s.conn.IsJammed() {
+			read = write
+		}
 	}
-	s.deadline.Store(&t)
-	return s.MuxedStream.SetDeadline(t)
+	return errors.Join(s.SetReadDeadline(read), s.SetWriteDeadline(write))
 }
 
 func (s *stream) SetWriteDeadline(t time.Time) error {

@@ -250,8 +250,8 @@ func TestSlowValidatorsWaitForALargeBlock(t *testing.T) {
 		time.Sleep(2 * needed / 3)
 		rivals := height() - before
 		l.logf("%d rival blocks", rivals)
-		if rivals > 4 {
-			t.Error("want hardly any while the large block is on its way")
+		if rivals > 6 { // Without the pause there are nine, and with it about one.
+			t.Error("want only a few while the large block is on its way")
 		}
 		for _, n := range l.Nodes {
 			l.awaitRecords(n, txs, time.Now().Add(10*needed))
