@@ -12,6 +12,8 @@ func (p *program) useApplicant() {
 	check(p.t, free.Close())
 	north := p.start(member, "--genesis", genesis, "--members-only --listen /ip4/127.0.0.1"+port, "--announce /dns4/localhost"+port)
 	west := p.serve("join", north.ask("invite")["$.token"], "--organisation west --no-passphrase --data-dir applicant", onLoopback)
+	west.dataDir = "applicant"
+	west.await("/v1/status", "$.peers", "1")
 	west.stop()
 	north.stop()
 	p.write("applicant/lp2pnode-settings.toml", "api-auth = \"token\"\n")
