@@ -23,7 +23,7 @@ func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.
 	for {
 		asked, last := hashes, hashes[len(hashes)-1]
 		want := downloads.Want{Kind: downloads.Blocks, Peer: p.ID, Keys: asked, IsSlow: c.IsSlow(p.ID)}
-		want.IsVouchedFor = !wasStored && c.n.isKnown(p.ID)
+		want.IsVouchedFor = !wasStored && (c.n.isKnown(p.ID) || ctx.Value(votedKey{}) != nil)
 		want.IsNeedless = func() bool { return !wasStored && c.n.has(last) }
 		err := c.download(ctx, want, p.Conn, blocksRequest{Hashes: asked, Type: "blocks"}, len(asked), func(line []byte) error {
 			hashes = hashes[1:]

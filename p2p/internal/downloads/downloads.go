@@ -66,7 +66,7 @@ type Want struct {
 	HeadStart int64
 	// IsSlow is whether round trips to the peer wait in a queue.
 	IsSlow bool
-	// IsVouchedFor is whether a validator has signed the block, or the peer is no stranger.
+	// IsVouchedFor is whether a validator has signed or voted for the block, or the peer is no stranger.
 	IsVouchedFor bool
 	// IsNeedless reports whether the download brings only what the node has. It may be nil.
 	IsNeedless func() bool
