@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -77,6 +78,33 @@ func TestBranchesAreFetchedInBoundedSteps(t *testing.T) {
 			})
 		})
 	}
+}
+
+// servingLedger counts the blocks that it serves.
+type servingLedger struct {
+	*memory
+	served atomic.Int32
+}
+
+func (l *servingLedger) RawBlock(hash chain.Hash) ([]byte, error) {
+	l.served.Add(1)
+	return l.memory.RawBlock(hash)
+}
+
+func TestBlockWhoseParentIsMissingIsFetchedOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		theirs := &servingLedger{memory: newMemory(rules)}
+		last := theirs.mine(t, shortBranch, "theirs")
+		noSync := func(cfg *Config) { cfg.MaySync = func(peer.ID) bool { return false } }
+		a := start(t, newMemory(rules), nil, noSync)
+		b := start(t, theirs.memory, theirs, noSync)
+		a.dial(t, b)
+		must(0, a.FetchBranch(t.Context(), b.host.ID(), last.Cursor()))
+		if got := theirs.served.Load(); !a.has(last.Hash) || got != shortBranch {
+			t.Errorf("want the branch after %d blocks, got %d blocks", shortBranch, got)
+		}
+	})
 }
 
 // forgingLedger serves a header with another signature, which leaves its hash as it is.
