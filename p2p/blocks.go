@@ -189,8 +189,9 @@ func (g *gossip) publishLoop(ctx context.Context) {
 			}
 			continue
 		}
-		n.txRelay.republish(wiring.Of(n).TakeReverted())
-		for _, tx := range n.pool.UnblockedTransactions() {
+		reverted, others := wiring.Of(n).TakeUnblocked()
+		n.txRelay.republish(reverted)
+		for _, tx := range others {
 			n.PublishTransaction(tx)
 		}
 		var due <-chan time.Time

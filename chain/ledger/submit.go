@@ -14,8 +14,8 @@ type submitWires struct {
 	// Submit is AddTransactions for the API, and returns an error or nil for each transaction. It passes those that
 	// are ready to publish before it waits for the disk. producer is the address of this node's blocks, or "".
 	Submit func(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error
-	// TakeReverted is UnblockedTransactions for only those whose block was reverted.
-	TakeReverted func() []*chain.Transaction
+	// TakeUnblocked is like UnblockedTransactions, but returns those of reverted blocks separately.
+	TakeUnblocked func() (reverted, others []*chain.Transaction)
 }
 
 type submitWired = wiring.Wires[submitWires]
