@@ -61,14 +61,15 @@ func TestDownloadEndsOnceARivalIsFinal(t *testing.T) {
 				b := start(t, theirs, nil, func(cfg *Config) { cfg.MaySync = func(peer.ID) bool { return false } })
 				begun, ended := trickleBlocks(t, b)
 				a.dial(t, b)
+				fetched := make(chan error, 1)
 				if path != "sync" {
-					go func() { _ = a.FetchBranch(t.Context(), b.host.ID(), last) }()
+					go func() { fetched <- a.FetchBranch(t.Context(), b.host.ID(), last) }()
 				}
 				await(t, "the download", func() bool { return begun.Load() == 1 })
 
 				must(ours.AddBlocks(chain.Source{}, shared))
 				ours.makeTipFinal()
-				time.Sleep(10 * time.Second)
+				time.Sleep(90 * time.Second) // Sync looks for a stalled download after a minute.
 				if ended.Load() > 0 {
 					t.Fatal("the download has ended although its branch has the final block")
 				}
@@ -79,6 +80,9 @@ func TestDownloadEndsOnceARivalIsFinal(t *testing.T) {
 				ours.mine(t, 1, "rival")
 				ours.makeTipFinal()
 				awaitWithin(t, 5*time.Second, "the end of the download", func() bool { return ended.Load() == 1 })
+				if path != "sync" && !errors.Is(<-fetched, chain.ErrPolicy) {
+					t.Error("want the error with which the ledger would refuse the branch")
+				}
 				if err := a.FetchBranch(t.Context(), b.host.ID(), last); !errors.Is(err, chain.ErrPolicy) || begun.Load() > 1 {
 					t.Errorf("want a refusal without a second download, got %d downloads: %v", begun.Load(), err)
 				}
