@@ -276,10 +276,10 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 		s.noteLack(h.peer, s.required(), h.certified)
 		return errOvertaken
 	}
-	if h.confirmed && s.hasLeftClaim(ctx, h.peer) {
-		return errReorged
-	}
 	if h.confirmed {
+		if err := s.checkTipIsUnchanged(ctx, h.peer); err != nil {
+			return err
+		}
 		return reputation.Errorf(reputation.ReasonFalseWork, "its headers end with less work than the %s that it claimed", h.peer.Head.Work)
 	}
 	head, err := s.net.AskStatus(ctx, h.peer)
@@ -293,14 +293,17 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	return nil
 }
 
-// hasLeftClaim reports whether a peer now has another tip than it has claimed. Votes can move an honest peer to a branch
+// checkTipIsUnchanged fails unless a peer still has the tip that it has claimed. Votes can move an honest peer to a branch
 // with less work, and on a slow link that may happen between its status and its headers.
-func (s *Syncer) hasLeftClaim(ctx context.Context, p Peer) bool {
+func (s *Syncer) checkTipIsUnchanged(ctx context.Context, p Peer) error {
 	if len(s.cfg.Rules.Params.Validators) == 0 {
-		return false
+		return nil
 	}
 	head, err := s.net.AskStatus(ctx, p)
-	return err == nil && head.Tip != p.Head.Tip
+	if err == nil && head.Tip != p.Head.Tip {
+		return errReorged
+	}
+	return err
 }
 
 // lacksOnlyFinality reports whether a claim is better than ours only because of a later final block that

@@ -100,6 +100,21 @@ func TestPeerThatVotesMoveAfterItsSecondStatusIsNoLiar(t *testing.T) {
 	}
 }
 
+func TestLateThirdStatusProvesNoLie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rules := testRules(t)
+		ours := extend(rules, nil, 10, "ours")
+		p := &testPeer{blocks: extend(rules, nil, 5, "theirs")}
+		rules.Params.Validators = chain.Validators{"somebody": 1}
+		n := startNode(t, rules, ours)
+		n.before(p, "status", 2, func() { time.Sleep(10 * time.Second) })
+		n.connect(1000, p)
+		if got := n.pauseReason(p, 11*time.Second); got != reputation.ReasonStalled {
+			t.Errorf("paused for %q, want %q", got, reputation.ReasonStalled)
+		}
+	})
+}
+
 func TestCertificateThatComesAfterItsHeaderIsFollowed(t *testing.T) {
 	run(t, 10, func(n *testNode, rules *chain.Rules) {
 		// The peer leaves its longer branch, and its second status brings the certificate of the shorter one.
