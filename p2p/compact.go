@@ -68,6 +68,8 @@ func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.Compact
 	want := downloads.Want{Kind: downloads.Blocks, Peer: id, Keys: []chain.Hash{b.Hash}}
 	want.IsVouchedFor = n.ledger.Final().Validators[b.Miner] > 0
 	want.IsNeedless = func() bool { return n.has(b.Hash) }
+	branch := downloads.Branch{Hashes: []chain.Hash{b.PrevHash, b.Hash}, Height: b.Height}
+	want.IsRuledOut = func() bool { return branch.IsRuledOut(n.ledger) }
 	// The block's size is unknown, so this is the share of a full one, which compression halves.
 	want.HeadStart = int64(n.rules.Params.MaxBlockBytes / 2 * (b.TxCount - uint64(len(missing))) / b.TxCount)
 	got := 0

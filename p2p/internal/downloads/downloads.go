@@ -6,7 +6,8 @@
 //
 // Of two downloads of the same thing that have both run for two seconds, the one with fewer bytes gives way, unless it
 // is more than twice as fast. All blocks from one peer count as the same thing, since they share a connection and
-// often their transactions. Transactions compete with every other download, and give way to blocks.
+// often their transactions. A block that finality has ruled out counts as the same thing as any other, since its
+// transactions come again in a later one. Transactions compete with every other download, and give way to blocks.
 //
 // A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of their joint speed.
 // Downloads over a fast link end before any of this applies. Giving way wastes little, since package peerlink keeps
@@ -70,6 +71,8 @@ type Want struct {
 	IsVouchedFor bool
 	// IsNeedless reports whether the download brings only what the node has. It may be nil.
 	IsNeedless func() bool
+	// IsRuledOut reports whether a rival of the block is final, so that only its transactions are of use. It may be nil.
+	IsRuledOut func() bool
 }
 
 // competesWith reports whether w has to give way to another download that is ahead.
@@ -216,6 +219,7 @@ func (t *Table) AwaitsBlock() bool {
 // check makes a download give way if it has to, and otherwise schedules the next check.
 func (d *Download) check() {
 	isNeedless := d.want.IsNeedless != nil && d.want.IsNeedless()
+	isRuledOut := d.want.IsRuledOut != nil && d.want.IsRuledOut()
 	t := d.table
 	t.mu.Lock()
 	if !slices.Contains(t.running, d) {
@@ -223,7 +227,7 @@ func (d *Download) check() {
 		return
 	}
 	now := time.Now()
-	winner := t.winnerOver(d, now)
+	winner := t.winnerOver(d, isRuledOut, now)
 	if winner != nil && winner.want.Peer != d.want.Peer {
 		t.noteLoss(loser{d.want.Peer, d.want.Kind}, winner.rate(now)+d.rate(now), now)
 	}
@@ -241,12 +245,13 @@ func (d *Download) check() {
 
 // winnerOver returns a download to which d has to give way, or nil. One that has no bytes yet takes nothing from the
 // link, and shows nothing about it. The caller holds mu.
-func (t *Table) winnerOver(d *Download, now time.Time) *Download {
+func (t *Table) winnerOver(d *Download, isRuledOut bool, now time.Time) *Download {
 	if d.bytes == 0 {
 		return nil
 	}
 	for _, other := range t.running {
-		if other == d || now.Sub(other.began) < Trial || !d.want.competesWith(other.want) {
+		competes := d.want.competesWith(other.want) || isRuledOut && other.want.Kind == Blocks
+		if other == d || now.Sub(other.began) < Trial || !competes {
 			continue
 		}
 		if other.isAheadOf(d.want, d.bytes) && other.rate(now) >= d.rate(now)/2 {

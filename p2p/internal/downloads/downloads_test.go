@@ -53,6 +53,8 @@ func TestWhichDownloadGivesWay(t *testing.T) {
 	withHeadStart := block("b", 1)
 	withHeadStart.HeadStart = 500_000
 	transactions := Want{Kind: Transactions, Peer: "a"}
+	ruledOut := block("c", 3)
+	ruledOut.IsRuledOut = func() bool { return true }
 	for _, c := range []struct {
 		name                  string
 		first, second         Want
@@ -64,6 +66,8 @@ func TestWhichDownloadGivesWay(t *testing.T) {
 		{"a healthy peer after a trickling one", block("a", 1), block("b", 1), 1000, 8000, []bool{true, false}},
 		{"a copy that has no bytes yet", block("a", 1), block("b", 1), 10_000, 0, []bool{false, false}},
 		{"another block", block("a", 1), block("b", 2), 10_000, 10_000, []bool{false, false}},
+		{"a block that is ruled out, behind another", block("a", 1), ruledOut, 10_000, 10_000, []bool{false, true}},
+		{"a block that is ruled out, ahead of another", ruledOut, block("a", 1), 10_000, 10_000, []bool{false, false}},
 		{"the rest of a block that is half here", block("a", 1), withHeadStart, 10_000, 10_000, []bool{true, false}},
 		{"a block after transactions", transactions, block("b", 1), 10_000, 10_000, []bool{true, false}},
 		{"a trickling block after transactions", transactions, block("b", 1), 10_000, 1000, []bool{false, false}},
