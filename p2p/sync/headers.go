@@ -306,13 +306,13 @@ func (s *Syncer) checkTipIsUnchanged(ctx context.Context, p Peer) error {
 	return err
 }
 
-// lacksOnlyFinality reports whether a claim is better than ours only because of a later final block that
+// lacksOnlyFinality reports whether a claim is better than its headers and our chain only because of a final block that
 // the headers have not shown. That proves no lie: they show only the block of the newest certificate,
 // which the peer may not have yet, and only if the certificate was here before its header.
 func (h *headerSync) lacksOnlyFinality(ours chain.Head) bool {
 	claim := h.peer.Head
 	lacksWork := claim.Work.Cmp(ours.Work) > 0 && claim.Work.Cmp(h.state.Work) > 0
-	return claim.Final.Height > ours.Final.Height && !lacksWork
+	return !lacksWork
 }
 
 // checkHeader checks one header and moves on to it. first is whether it is the first one

@@ -129,6 +129,33 @@ func TestCertificateThatComesAfterItsHeaderIsFollowed(t *testing.T) {
 	})
 }
 
+func TestCommonBlockThatBecomesFinalMeanwhileMakesNoLiar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rules := testRules(t)
+		common := extend(rules, nil, 5, "common")
+		final := common[4].Cursor()
+		n := startNode(t, rules, extend(rules, common, 1, "ours"))
+		theirs := extend(rules, common, 2, "theirs")
+		p := &testPeer{blocks: theirs[:6]}
+		n.before(p, "status", 1, func() {
+			n.reorg(p, theirs, final)
+			n.ledger.mu.Lock()
+			defer n.ledger.mu.Unlock()
+			n.ledger.tip.Final = final
+			state := n.ledger.states[final.Hash]
+			state.Final = final
+			n.ledger.states[final.Hash] = state
+		})
+		n.connect(15, p)
+		if got := n.pauseReason(p, time.Second); got != "" {
+			t.Errorf("want no pause, got %q", got)
+		}
+		if got := n.ledger.Tip().Tip.Hash; got != theirs[6].Hash {
+			t.Errorf("want the peer's tip, got %s", got)
+		}
+	})
+}
+
 func TestPeerBehindTheNewestCertificateIsAskedOnceItHasCaughtUp(t *testing.T) {
 	run(t, 10, func(n *testNode, rules *chain.Rules) {
 		final := extend(rules, nil, 6, "final")
