@@ -23,7 +23,11 @@ import (
 // passes the stream to Use, Ask or Fetch, which end it.
 func Open(ctx context.Context, h host.Host, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
 	oldest := protocols[len(protocols)-1]
-	st, err := open(ctx, h.Network().ConnsToPeer(id), func(ctx context.Context) (network.Stream, error) {
+	var links []peerlink.Link
+	for _, c := range h.Network().ConnsToPeer(id) {
+		links = append(links, peerlink.Of(c))
+	}
+	st, err := open(ctx, links, func(ctx context.Context) (network.Stream, error) {
 		return h.NewStream(network.WithNoDial(ctx, string(oldest)), id, protocols...)
 	})
 	if err != nil {
@@ -34,24 +38,23 @@ func Open(ctx context.Context, h host.Host, id peer.ID, protocols ...protocol.ID
 
 // open applies the rule of package transfer to the opening of a stream over one of some connections. Its deadline also
 // keeps libp2p from setting a shorter one.
-func open(ctx context.Context, conns []network.Conn, newStream func(context.Context) (network.Stream, error)) (network.Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, transfer.Grace)
+func open(ctx context.Context, links []peerlink.Link, newStream func(context.Context) (network.Stream, error)) (network.Stream, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, transfer.Grace, ErrTooSlow)
 	defer cancel()
-	links := make([]peerlink.Link, len(conns))
-	for i, c := range conns {
-		links[i] = peerlink.Of(c)
-	}
 	stop := watch(beginWait(transfer.Silence, links...).check, cancel)
 	st, err := newStream(ctx)
 	if ended := stop(); ended != nil && err != nil {
 		return nil, ended
+	}
+	if err != nil && errors.Is(context.Cause(ctx), ErrTooSlow) {
+		return nil, ErrTooSlow
 	}
 	return st, err
 }
 
 // OpenOver is like Open, but uses one particular connection.
 func OpenOver(ctx context.Context, conn network.Conn, proto protocol.ID) (network.Stream, error) {
-	st, err := open(ctx, []network.Conn{conn}, conn.NewStream)
+	st, err := open(ctx, []peerlink.Link{peerlink.Of(conn)}, conn.NewStream)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", proto, err)
 	}
