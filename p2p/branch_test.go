@@ -107,6 +107,22 @@ func TestBlockWhoseParentIsMissingIsFetchedOnce(t *testing.T) {
 	})
 }
 
+// The callers bound the height of the block, and with it the number of headers that a peer can make the node keep.
+func TestBlockAtAnotherHeightDoesNotLengthenTheFetch(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		theirs := newMemory(rules)
+		last := theirs.mine(t, 2*maxSideBranch, "theirs")
+		noSync := func(cfg *Config) { cfg.MaySync = func(peer.ID) bool { return false } }
+		a := start(t, newMemory(rules), nil, noSync)
+		b := start(t, theirs, nil, noSync)
+		a.dial(t, b)
+		if a.FetchBranch(t.Context(), b.host.ID(), chain.Cursor{Height: 1, Hash: last.Hash}) == nil {
+			t.Error("the node has followed the headers far above the height that it was given")
+		}
+	})
+}
+
 // forgingLedger serves a header with another signature, which leaves its hash as it is.
 type forgingLedger struct {
 	*memory
