@@ -68,7 +68,14 @@ type RuleError struct {
 	kind error
 }
 
+// ruleOwn is what package ledger calls the rules of an embedding program. Got is then that program's own error, which
+// says all that a reader needs.
+const ruleOwn Rule = "own"
+
 func (e *RuleError) Error() string {
+	if e.Rule == ruleOwn {
+		return fmt.Sprintf("rule %s: %s", e.Rule, e.Got)
+	}
 	return fmt.Sprintf("rule %s: want %s, got %s", e.Rule, e.Want, e.Got)
 }
 

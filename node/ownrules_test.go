@@ -43,7 +43,10 @@ func requireOwnRule(t *testing.T, err error) {
 	t.Helper()
 	broken, ok := errors.AsType[*chain.RuleError](err)
 	if !ok || broken.Rule != "own" || !strings.Contains(broken.Got, "a bad text") || errors.Is(err, chain.ErrKnown) {
-		t.Errorf("want the rule own with its reason, got %v", err)
+		t.Fatalf("want the rule own with its reason, got %v", err)
+	}
+	if want := "rule own: " + broken.Got; broken.Error() != want || !strings.HasPrefix(broken.Got, "a bad text") {
+		t.Errorf("want only the rule's name and the program's error, got %q", broken)
 	}
 }
 
