@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
@@ -41,7 +43,7 @@ func (n *Node) Usage() Usage {
 	}
 	u := Usage{GrowthPerDay: uint64(disk.Week.BytesPerDay), DaysLeft: disk.DaysLeft(), Pace: n.cfg.Pace}
 	if m, ok := n.store.Metrics(); ok {
-		u.StoreBytes = m.DiskSpaceUsage()
+		u.StoreBytes = storeBytes(m)
 	}
 	if n.cfg.Params.Organisations != nil {
 		u.Organisations = map[string]float64{}
@@ -50,6 +52,13 @@ func (n *Node) Usage() Usage {
 		}
 	}
 	return u
+}
+
+// storeBytes returns the size of a store's files without looking at them. Pebble's own sum counts the current
+// write-ahead log with the size that it had when it was opened, and a young store has nearly everything in that log.
+func storeBytes(m *pebble.Metrics) uint64 {
+	logGrowth := m.WAL.Size - min(m.WAL.Size, m.WAL.PhysicalSize)
+	return m.DiskSpaceUsage() + logGrowth
 }
 
 // Notes returns what an operator should plan for, although nothing is wrong yet.
