@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -32,7 +33,8 @@ block: a block joined the best chain. The data is the block, or its header if he
 names: on a chain with organisations, it comes just before a block with transactions. The data maps each sender to its organisation.
 revert: the last block left the best chain. The data is its header.
 transaction: a transaction came into the mempool. The data is its id, the transaction and the sender's organisation.
-peer: a peer connected, disconnected or was refused. The data is as in /v1/peers.
+peer: a peer connected, disconnected or was refused. The data is as in /v1/peers. A host that only asks
+something with a temporary key, such as a joining node, causes no event.
 final: on a chain with validators, a block became final, and all before it. The data is its height and hash. Each
 stream begins with the last final block.
 The parameter kinds chooses among them. Those that you leave out cost the node nothing.
@@ -291,11 +293,14 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 	return events, nil
 }
 
+// peerEvents leaves out probes, because no event could say that one has vanished from the list.
 func (f *follower) peerEvents() (events []client.Message) {
-	known := f.node.Network().Peers()
+	network := f.node.Network()
+	known := slices.DeleteFunc(network.Peers(), wiring.Of(network).IsProbe)
 	now := make(map[peer.ID]peerSummary, len(known))
 	for _, p := range known {
 		info := peerInfo(p)
+		info.FoundBy = wiring.Of(network).FoundBy(p)
 		now[p.ID] = peerSummary{info.State, info.Since, info.Reason}
 		if f.peers[p.ID] != now[p.ID] {
 			events = append(events, newEvent(client.EventPeer, info))

@@ -200,12 +200,14 @@ func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *k
 	if c.isNamedByQUIC(p) {
 		dialPeer = c.dialQUICFirst
 	}
+	endDial := c.noteDial(info, c.sourceOf(p))
 	workers.Go(func() {
 		err := dialPeer(ctx, info)
 		if configured {
 			err = c.passBalancer(ctx, info.ID, err)
 		}
 		err = c.resolveRefusal(ctx, info.ID, err)
+		endDial()
 		c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
 	})
 }
@@ -242,6 +244,10 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		p.connected, p.Seen, p.problem, p.fix = now, now, "", ""
 		p.unanswered++
 		c.pollSoon()
+		return
+	}
+	if c.cfg.Network.Banned(p.ID) { // The ban has begun during the dial.
+		c.skipRefused(p, now)
 		return
 	}
 	longest := p.longestWait(now, c.hasEnoughPeers())
@@ -310,11 +316,13 @@ func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.Add
 // replacePeer handles another peer at an address of p: the address now belongs to the peer
 // that answers.
 func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time) {
+	source := c.sourceOf(p)
 	c.host.Peerstore().SetAddrs(p.ID, other.Addrs, 0)
 	p.Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return !a.Equal(other.Addrs[0]) })
 	if other.ID == c.host.ID() {
 		c.duplicates.suspect(other.Addrs)
 	} else if found := c.book.recordFound(other.ID, now); found != nil && found.learn(other.Addrs) {
+		found.locatedBy = source
 		found.failures, found.due = p.failures, now.Add(min(p.due.Sub(now), shortWait)) // An address may answer with a new key each time.
 	}
 	if len(p.Addrs) == 0 && !p.configured && c.book.peers[p.ID] == p {

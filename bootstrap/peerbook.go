@@ -19,6 +19,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 const (
@@ -68,8 +69,10 @@ type knownPeer struct {
 	hints      []ma.Multiaddr // where peers say that this validator is
 	anchor     bool           // is dialled first after the start
 	source     peer.ID        // that suggested it; "" if none did
+	locatedBy  string         // what has last told this node where it is; "" is the file
 	problem    string         // why the last dial failed; "" if it did not
 	fix        string         // what to do about problem, if that is something particular
+	isRefused  bool           // the network did not allow to dial it at the last poll
 	unanswered int            // dials that have succeeded since the last handshake
 	attempts   `json:"-"`
 }
@@ -169,6 +172,7 @@ func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownP
 	}
 	isBack := now.Sub(p.announced) > backAfter
 	p.announced = now
+	p.locatedBy = peerwiring.FoundByMDNS
 	if !p.connected.IsZero() { // The addresses that work stay in front.
 		p.Addrs = trimAddrs(slices.Concat(p.Addrs, addrs))
 		return p

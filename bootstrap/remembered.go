@@ -136,10 +136,7 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 		return
 	}
 	state.reason = cmp.Or(latest.problem, "it closes the connection")
-	state.fix = isolationFix
-	if latest.fix == signerFix {
-		state.fix = signerFix
-	}
+	state.fix = cmp.Or(latest.fix, isolationFix)
 	if latest.rejects() {
 		state.reason = rejectsProblem
 		state.fix = rejectsFix

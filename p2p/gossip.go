@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -80,6 +81,8 @@ type gossip struct {
 	counts map[MessageCount]uint64 // guarded by mu; keys have Count 0
 	mesh   map[peer.ID]struct{}    // guarded by mu; of the topic blocks
 	txMesh map[peer.ID]struct{}    // guarded by mu; of the topic transactions
+
+	lastRejection map[string]*peerwiring.Rejection // guarded by mu; by topic; the values are not changed
 }
 
 // topic has the limits on the validation of one topic.
@@ -109,7 +112,7 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	g := &gossip{
 		n: n, recent: must(lru.New[chain.Hash, []byte](recentBlocks)),
 		counts: map[MessageCount]uint64{}, mesh: map[peer.ID]struct{}{}, txMesh: map[peer.ID]struct{}{},
-		txOutbox: newOutbox(""),
+		txOutbox: newOutbox(""), lastRejection: map[string]*peerwiring.Rejection{},
 	}
 	g.translator = newTranslator(n.host, g.rawBlock)
 	g.voteFilter = newVoteFilter(n)
@@ -311,6 +314,31 @@ func (g *gossip) count(topic, outcome, rule string, messages int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.counts[MessageCount{Topic: topic, Outcome: outcome, Rule: rule}] += uint64(messages)
+}
+
+// countRejection counts a message that breaks a rule, and keeps it as the last one of its topic.
+func (g *gossip) countRejection(topic, rule string, from peer.ID) {
+	if g.topics[topic] == nil { // peers cannot add names
+		return
+	}
+	rejection := &peerwiring.Rejection{Rule: rule, Peer: from.String(), Agent: g.n.agentOf(from), At: g.n.cfg.Now()}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.counts[MessageCount{Topic: topic, Outcome: "reject", Rule: rule}]++
+	g.lastRejection[topic] = rejection
+}
+
+// topicCounts sums the accepted and the rejected messages of a topic.
+func (g *gossip) topicCounts(topic string) peerwiring.TopicCounts {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	sums := map[string]uint64{}
+	for c, count := range g.counts {
+		if c.Topic == topic {
+			sums[c.Outcome] += count
+		}
+	}
+	return peerwiring.TopicCounts{Accept: sums["accept"], Reject: sums["reject"], LastRejection: g.lastRejection[topic]}
 }
 
 // MessageCounts returns the counts since the start, in any order.

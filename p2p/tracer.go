@@ -77,7 +77,7 @@ func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
 	case pubsub.RejectValidationFailed, pubsub.RejectValidationIgnored: // The validator has counted them.
 	default:
 		why := cmp.Or(rejections[reason], dropReason{name: reputation.Reason(reason)})
-		t.g.count(m.GetTopic(), "reject", string(why.name), 1)
+		t.g.countRejection(m.GetTopic(), string(why.name), m.ReceivedFrom)
 		t.g.noteDrop(m.ReceivedFrom, why)
 	}
 }

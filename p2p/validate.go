@@ -93,7 +93,7 @@ func (g *gossip) recordResult(name string, from peer.ID, err error) pubsub.Valid
 		g.count(name, "accept", "", 1)
 		return pubsub.ValidationAccept
 	case breaksRule(err):
-		g.count(name, "reject", rule, 1)
+		g.countRejection(name, rule, from)
 		n.reputation.ReportFailure(from, failureReasons[name], err)
 		return pubsub.ValidationReject
 	}

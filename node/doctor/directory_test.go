@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -159,6 +160,29 @@ func TestRememberedPeersOfAStoppedNodeAreTried(t *testing.T) {
 			t.Errorf("want %q, got %+v", want, results)
 		}
 		other.Stop()
+	}
+}
+
+func TestStoppedNodeThatHasBannedItsOnlyPeerBlamesNoFirewall(t *testing.T) {
+	cfg := nodetest.Config()
+	other := nodetest.Start(t, cfg)
+	cfg.DataDir, cfg.Bootstrap = t.TempDir(), other.Addrs()
+	n := nodetest.Start(t, cfg)
+	nodetest.AwaitPeers(t, 1, n)
+	id := n.Network().Handshaked()[0]
+	n.Stop()
+	other.Stop()
+	cfg.Bootstrap = nil
+	n = nodetest.Start(t, cfg)
+	_, err := n.Network().Ban(id, time.Hour, "")
+	check(t, err)
+	n.Stop()
+	for after, want := range map[time.Duration]string{0: "has banned every peer", 2 * time.Hour: "check the firewalls"} {
+		cfg.Now = func() time.Time { return time.Now().Add(after) }
+		results := examineStopped(t, cfg)
+		if !slices.ContainsFunc(results, func(r Result) bool { return strings.Contains(r.Found, want) }) {
+			t.Errorf("%s after the ban: want %q, got %+v", after, want, results)
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // diskWith is a disk with a fixed amount of free space.
@@ -195,6 +196,21 @@ func TestBootstrapEntriesAreDialled(t *testing.T) {
 		} else if !slices.ContainsFunc(results, func(r Result) bool { return r.OK && strings.Contains(r.Found, "the same chain at height 0") }) {
 			t.Errorf("%s: want a node of the same chain, got %+v", row.entry, results)
 		}
+	}
+}
+
+func TestDoctorLeavesNoPeerBehind(t *testing.T) {
+	cfg := nodetest.Config()
+	other := nodetest.Start(t, cfg)
+	cfg.DataDir, cfg.Bootstrap = t.TempDir(), other.Addrs()
+	if results := examineStopped(t, cfg); !slices.ContainsFunc(results, func(r Result) bool { return strings.Contains(r.Found, "the same chain") }) {
+		t.Fatalf("doctor has not reached the node: %+v", results)
+	}
+	nodetest.Await(t, "the end of the connection", func() bool {
+		return !slices.ContainsFunc(other.Network().Peers(), func(p p2p.Peer) bool { return p.DisconnectedAt.IsZero() })
+	})
+	if peers := other.Network().Peers(); len(peers) > 0 {
+		t.Errorf("got %+v", peers)
 	}
 }
 

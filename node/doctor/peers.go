@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -84,7 +85,7 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 		}
 		return failedDial(name, err)
 	}
-	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, c.cfg.Node.Agent)
+	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, peerwiring.ProbeAgent)
 	if err != nil {
 		if result, isMember := c.checkAsMember(ctx, h, name, info); isMember {
 			return result
@@ -139,7 +140,7 @@ func (c *checker) newHost() (host.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: c.cfg.Node.Agent, Options: c.cfg.Node.Libp2p})
+	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: peerwiring.ProbeAgent, Options: c.cfg.Node.Libp2p})
 }
 
 // generalDialFix is for a peer that does not answer, and for every error without a fix of its own.

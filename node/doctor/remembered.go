@@ -3,16 +3,20 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // maxRemembered is how many peers of the book are tried, the latest first.
@@ -29,6 +33,11 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 	peers = slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return list != nil && !lists(list, state, p.ID) })
 	if len(peers) == 0 {
 		return c.withStoredRemoval()
+	}
+	banned := c.savedBans()
+	peers = slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return banned[p.ID] })
+	if len(peers) == 0 {
+		return c.withStoredRemoval(note("this node has banned every peer that it remembers; once it runs, lp2pnode ban list says why, and lp2pnode ban remove lifts a ban"))
 	}
 	h, err := c.newHost()
 	if err != nil {
@@ -77,6 +86,23 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
 	return c.withStoredRemoval(result)
+}
+
+// savedBans returns the peers whose bans are still in force, from the file of a stopped node.
+func (c *checker) savedBans() map[peer.ID]bool {
+	var bans []reputation.Ban
+	if text, err := c.readFile(datadir.BansName); err != nil || json.Unmarshal(text, &bans) != nil {
+		return nil // checkDirectory names a damaged file
+	}
+	now := time.Now
+	if c.cfg.Node.Now != nil {
+		now = c.cfg.Node.Now
+	}
+	banned := map[peer.ID]bool{}
+	for _, ban := range bans {
+		banned[ban.ID] = ban.Active(now())
+	}
+	return banned
 }
 
 // withStoredRemoval puts the removal of a stopped node before the results about its peers, unless one of them states it.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -85,7 +86,7 @@ func newHost(agent string) (host.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent})
+	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: peerwiring.ProbeAgent + " " + agent})
 	if err != nil {
 		return nil, err
 	}
@@ -129,10 +130,24 @@ func askEntry(ctx, trying context.Context, h host.Host, entry bootstrap.Entry, l
 		}
 		var a Answer
 		if a, err = Ask(ctx, h, info.ID, known...); err == nil {
-			return Found{Params: a.Genesis, Entry: entry, Peer: info}, nil
+			return Found{Params: a.Genesis, Entry: entry, Peer: withEntryAddr(info, entry)}, nil
 		}
 	}
 	return Found{}, err
+}
+
+// withEntryAddr adds the address of an entry without a peer id to those at which its peer has answered. The peer book
+// then shows where a host name has led, before the new node has looked that name up.
+func withEntryAddr(info peer.AddrInfo, entry bootstrap.Entry) peer.AddrInfo {
+	if entry.ID != "" || ma.Contains(info.Addrs, entry.Addr) {
+		return info
+	}
+	addr := entry.Addr
+	if len(addr) == 1 { // The peer book takes /dnsaddr/NAME only with an id.
+		addr = addr.Encapsulate(ma.StringCast("/p2p/" + info.ID.String()))
+	}
+	info.Addrs = append(info.Addrs, addr)
+	return info
 }
 
 // byPeer gathers the addresses of each peer, so that a silent one does not hold up the others.

@@ -1,0 +1,68 @@
+package bootstrap
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+)
+
+// connectorWires are the functions that a Connector offers only to the node.
+type connectorWires struct {
+	// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants of
+	// package peerwiring. It may be called at any time, and does not block.
+	DialSource func(peer.ID) string
+}
+
+type connectorWired = wiring.Wires[connectorWires]
+
+// sourceOf says why the node dials a peer of the book. A bootstrap entry comes first, because the user has asked
+// for it. Otherwise the source is whatever has last told the node where the peer is.
+func (c *Connector) sourceOf(p *knownPeer) string {
+	if p.configured || slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.probablyLeadsTo(p) }) {
+		return peerwiring.FoundByBootstrap
+	}
+	return cmp.Or(p.locatedBy, peerwiring.FoundByBook)
+}
+
+// probablyLeadsTo reports whether a peer is the relay in an entry's address, or was last seen at the address of an
+// entry that has not been looked up yet. The dial of a remembered peer is usually faster than that first lookup.
+func (e *entryState) probablyLeadsTo(p *knownPeer) bool {
+	if e.ID != "" {
+		return relayed(e.Addr) && relayOf(e.Addr) == p.ID
+	}
+	awaitsLookup := len(e.addrs) == 0 && e.problem == ""
+	return awaitsLookup && slices.ContainsFunc(p.Addrs, func(a ma.Multiaddr) bool {
+		where, _ := peer.SplitAddr(a)
+		return where.Equal(e.Addr)
+	})
+}
+
+// noteDial records the source of a dial until its result is called. The source also holds for the relays in the
+// peer's addresses, which libp2p dials first.
+func (c *Connector) noteDial(to peer.AddrInfo, source string) (end func()) {
+	noted := []peer.ID{to.ID}
+	c.dialSources.Store(to.ID, source)
+	for _, a := range ma.FilterAddrs(to.Addrs, relayed) {
+		if _, isDialled := c.dialSources.LoadOrStore(relayOf(a), source); !isDialled {
+			noted = append(noted, relayOf(a))
+		}
+	}
+	return func() {
+		for _, id := range noted {
+			c.dialSources.Delete(id)
+		}
+	}
+}
+
+// dialSource implements the wire DialSource. A dial that was not noted goes to an address that another peer has named.
+func (c *Connector) dialSource(id peer.ID) string {
+	if source, ok := c.dialSources.Load(id); ok {
+		return source.(string)
+	}
+	return peerwiring.FoundByPeer
+}

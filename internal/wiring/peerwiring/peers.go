@@ -1,0 +1,30 @@
+package peerwiring
+
+import "time"
+
+// The ways in which a node finds a peer. They appear in the log and in the API.
+const (
+	FoundByMDNS      = "mdns"
+	FoundByBootstrap = "bootstrap" // a bootstrap entry
+	FoundByPeer      = "peer"      // another peer has named its address
+	FoundByBook      = "book"      // the peer book
+	FoundByInbound   = "inbound"   // it has dialled the node
+)
+
+// ProbeAgent begins the agent of a host that connects with a temporary key, only to ask something (protocol §8).
+// It begins with p2p.EphemeralAgent, so that earlier releases do not wait for such a host to return either.
+const ProbeAgent = "lp2pnode-ephemeral/probe"
+
+// TopicCounts has the outcomes of a topic's validator since the start.
+type TopicCounts struct {
+	Accept, Reject uint64
+	LastRejection  *Rejection // nil if Reject is 0
+}
+
+// Rejection describes a gossip message that was rejected.
+type Rejection struct {
+	Rule  string
+	Peer  string // the id of the sender
+	Agent string // of the sender at that time
+	At    time.Time
+}

@@ -1,0 +1,73 @@
+package p2p
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+)
+
+func TestFirstConnectionDecidesHowAPeerWasFound(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		var source atomic.Value
+		source.Store("mdns")
+		wiring.Of(a.Network).DialSource = func(peer.ID) string { return source.Load().(string) }
+		wiring.Of(b.Network).DialSource = wiring.Of(a.Network).DialSource
+		check := func(when string) {
+			t.Helper()
+			for _, side := range []struct {
+				node, peer *testNode
+				want       string
+			}{{a, b, "mdns"}, {b, a, "inbound"}} {
+				if got := wiring.Of(side.node.Network).FoundBy(side.node.peer(side.peer)); got != side.want {
+					t.Errorf("%s: want %s, got %q", when, side.want, got)
+				}
+				_, afterConnected, _ := strings.Cut(side.node.log.String(), `INFO msg="peer connected"`)
+				record := fmt.Sprintf(`INFO msg="peer found" peer=%s by=%s`, side.peer.host.ID(), side.want)
+				if !strings.Contains(afterConnected, record) || side.node.log.count("peer found") != 1 {
+					t.Errorf("%s: want the log to say once, after the connection: %s", when, record)
+				}
+			}
+		}
+		a.dial(t, b)
+		awaitMesh(t, a, b)
+		check("connected")
+
+		source.Store("book")
+		_ = a.host.Network().ClosePeer(b.host.ID())
+		time.Sleep(time.Second)
+		check("disconnected")
+		b.dial(t, a)
+		await(t, "another handshake", func() bool { return a.isHandshaked(b.host.ID()) && b.isHandshaked(a.host.ID()) })
+		check("connected in the other direction")
+
+		if _, err := a.Ban(b.host.ID(), time.Hour, ""); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		a.Network.mu.Lock()
+		a.departed = nil // as after many other peers
+		a.Network.mu.Unlock()
+		b.dialUntil(t, a, "the refusal", func() bool { return a.peer(b).ID != "" })
+		check("banned")
+	})
+}
+
+func TestLogDoesNotGuessHowAPeerWasFound(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		awaitMesh(t, a, b)
+		if a.log.count("peer found") != 0 || a.peer(b).foundBy != "" {
+			t.Error("a network without a connector claims to know the source of a dial")
+		}
+	})
+}
