@@ -120,7 +120,7 @@ func (s *sender) castEnd(ctx context.Context, name string, before *client.Valida
 // confirmEnd says what the end means. On a terminal, it then returns an error unless the user agrees.
 func (c *cli) confirmEnd(ctx context.Context, name string) error {
 	fmt.Fprintf(c.err, "%s\n\n", aboutEnd)
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+	if !c.canAsk() {
 		return nil
 	}
 	yes, err := c.confirm(ctx, fmt.Sprintf("Vote to end %s?", printable(name)))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -36,7 +37,7 @@ With --json, the field outcome has one of these values:
 The exit status is 0 for stored and known, even if the block is on a side branch, and 1 otherwise.`,
 		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain submit block.json --json",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
-		if _, typed := terminalOf(c.in); typed && len(args) == 0 {
+		if _, typed := screen.Descriptor(c.in); typed && len(args) == 0 {
 			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
 		}
 		raw, err := readJSON(ctx, cmp.Or(first(args), "-"), c.in)

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
@@ -31,7 +32,7 @@ const tokenVariable = envPrefix + "TOKEN"
 type cli struct {
 	in       io.Reader
 	out      *printer
-	err      io.Writer
+	err      *screen.Stream
 	env      environment
 	settings *settings
 	options  *options // the settings of the command that runs; see withSettings
@@ -42,7 +43,9 @@ type cli struct {
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
-	c := &cli{in: stdin, out: newPrinter(stdout), err: &escaper{raw: stderr}, env: env, settings: newSettings(env)}
+	c := &cli{in: stdin, env: env, settings: newSettings(env)}
+	c.out = newPrinter(screen.Open(stdout, c.env.get))
+	c.err = screen.OpenForMessages(stderr, c.env.get)
 	c.settings.warnings = &nodeWarnings{out: c.err}
 	return c
 }
@@ -304,6 +307,12 @@ func readInputWith(path string, stdin io.Reader, read func(io.Reader) ([]byte, e
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return raw, err
+}
+
+// canAsk reports whether a person would see a question, and could answer it.
+func (c *cli) canAsk() bool {
+	_, hasKeyboard := screen.Descriptor(c.in)
+	return hasKeyboard && c.err.IsTerminal()
 }
 
 // confirm asks a question on the terminal. Only y and yes mean yes.

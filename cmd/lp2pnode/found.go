@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
@@ -368,7 +369,7 @@ func (p *participant) review(ctx context.Context, s *founding.State) error {
 		return s.Compare(p.compared)
 	}
 	others := joinNames(s.List.Others(s.Own.Organisation))
-	if _, interactive := terminalOf(p.in); !interactive {
+	if _, interactive := screen.Descriptor(p.in); !interactive {
 		p.out.printf("Nothing runs yet. When you have heard this hash from %s, run the same command again with\n\n    --confirm %s\n", others, s.Rules().Genesis().Hash)
 		return p.out.flush()
 	}

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
 
 const (
@@ -20,12 +22,12 @@ const (
 // now, or nil if it has none. That is its controlling terminal, or the one of its standard input.
 func terminalProbe() (isGone func() bool) {
 	hadControlling := hasControllingTerminal()
-	_, hadInput := terminalOf(os.Stdin)
+	_, hadInput := screen.Descriptor(os.Stdin)
 	if runtime.GOOS == "windows" || !hadControlling && !hadInput { // Windows has no SIGHUP.
 		return nil
 	}
 	return func() bool {
-		_, hasInput := terminalOf(os.Stdin)
+		_, hasInput := screen.Descriptor(os.Stdin)
 		return hadInput && !hasInput || hadControlling && !hasControllingTerminal()
 	}
 }
@@ -36,7 +38,7 @@ func hasControllingTerminal() bool {
 		return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) // which says nothing about the terminal
 	}
 	defer tty.Close()
-	_, isOpen := terminalOf(tty)
+	_, isOpen := screen.Descriptor(tty)
 	return isOpen
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
@@ -143,7 +144,7 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 func TestHelpWrapsToTheTerminal(t *testing.T) {
 	var out strings.Builder
 	c := newCLI(nil, nil, &out, &out)
-	c.out.width = 80
+	c.out = newPrinter(screen.New(&out, screen.Terminal{Width: 80}))
 	eachCommand(newRoot(c), func(cmd *cobra.Command) {
 		out.Reset()
 		if err := cmd.Help(); err != nil || !strings.Contains(out.String(), "Usage:") {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
@@ -43,7 +45,7 @@ type helper struct {
 }
 
 // width is 0 if the output is no terminal. Then each paragraph and each flag stays on one line, for grep.
-func (h *helper) width() int { return min(h.out.width, maxHelpWidth) }
+func (h *helper) width() int { return min(h.out.width(), maxHelpWidth) }
 
 // show prints the help of a command. That of the root is short.
 func (h *helper) show(cmd *cobra.Command, _ []string) {
@@ -82,7 +84,7 @@ func (h *helper) everyday() (parts []string) {
 		flags.AddFlag(&f)
 	}
 	return append(parts,
-		"Flags of the node:\n"+strings.TrimRight(flags.FlagUsagesWrapped(h.width()), "\n"),
+		"Flags of the node:\n"+h.flagUsages(&flags),
 		"lp2pnode help all lists all commands and flags, lp2pnode help COMMAND explains\na command, and lp2pnode help manual lists the pages of the manual.")
 }
 
@@ -118,11 +120,7 @@ func (h *helper) commandList(heading string, commands []*cobra.Command) string {
 		if cmd.Hidden {
 			continue
 		}
-		line := fmt.Sprintf("  %-*s %s", cmd.NamePadding(), cmd.Name(), cmd.Short)
-		if indent := cmd.NamePadding() + 3; h.width() > indent+minLastColumn {
-			line = wrap(line, indent, h.width())
-		}
-		text += "\n" + line
+		text += "\n" + screen.Wrap(fmt.Sprintf("  %-*s ", cmd.NamePadding(), cmd.Name()), cmd.Short, h.width())
 	}
 	return strings.TrimSuffix(text, heading)
 }
@@ -163,7 +161,20 @@ func (h *helper) flagList(heading string, cmd *cobra.Command, chosen func(*pflag
 	if !flags.HasAvailableFlags() {
 		return ""
 	}
-	return heading + "\n" + strings.TrimRight(flags.FlagUsagesWrapped(h.width()), "\n")
+	return heading + "\n" + h.flagUsages(&flags)
+}
+
+// flagLabel matches what precedes the usage of a flag.
+var flagLabel = regexp.MustCompile(`^ +-.*?  +`)
+
+// flagUsages returns a labelled row for each flag.
+func (h *helper) flagUsages(flags *pflag.FlagSet) string {
+	rows := strings.Split(strings.TrimRight(flags.FlagUsages(), "\n"), "\n")
+	for i, row := range rows {
+		label := flagLabel.FindString(row)
+		rows[i] = screen.Wrap(label, row[len(label):], h.width())
+	}
+	return strings.Join(rows, "\n")
 }
 
 // newCommand returns the command help. A command's name comes before a page's.

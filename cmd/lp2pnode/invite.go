@@ -50,7 +50,7 @@ until it expires or is used up.`,
 }
 
 func printInvitation(out *printer, i *client.Invitation) {
-	if code, err := qr.Encode(i.Token, qr.L); err == nil && out.width > 0 {
+	if code, err := qr.Encode(i.Token, qr.L); err == nil && code.Size+2*qrMargin <= out.width() {
 		printQRCode(out, code)
 	}
 	who := "One node"
@@ -70,14 +70,16 @@ func printInvitation(out *printer, i *client.Invitation) {
 	}
 }
 
+// qrMargin is the number of light squares around a QR code.
+const qrMargin = 2
+
 // printQRCode draws a QR code. Each character shows two squares, one above the other. It draws the
 // light squares, since most terminals are dark.
 func printQRCode(out *printer, code *qr.Code) {
-	const margin = 2
 	characters := map[[2]bool]rune{{false, false}: '█', {false, true}: '▀', {true, false}: '▄', {true, true}: ' '}
-	for y := -margin; y < code.Size+margin; y += 2 {
+	for y := -qrMargin; y < code.Size+qrMargin; y += 2 {
 		var line []rune
-		for x := -margin; x < code.Size+margin; x++ {
+		for x := -qrMargin; x < code.Size+qrMargin; x++ {
 			line = append(line, characters[[2]bool{code.Black(x, y), code.Black(x, y+1)}])
 		}
 		out.printf("%s\n", string(line))
@@ -99,7 +101,7 @@ func printInvitations(out *printer, list []client.Invitation) {
 		out.printf("there are no invitations; make one with lp2pnode invite (in a permissioned network, on the node of its owner)\n")
 		return
 	}
-	out.row("INVITATION", "MADE", "ENDS", "USED", "JOINED").fit("MADE")
+	out.headings("INVITATION", "MADE", "ENDS", "USED", "JOINED").abridge("MADE")
 	for _, i := range list {
 		out.row(i.ID, ago(i.Since), ago(i.Until), fmt.Sprintf("%d of %d", len(i.Joined), i.Uses), strings.Join(i.Joined, " "))
 	}

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bufio"
+	"os"
 	"strings"
 	"testing"
 
 	"rsc.io/qr"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/termtest"
 )
 
@@ -18,7 +20,7 @@ func TestOnlyTerminalsGetAQRCode(t *testing.T) {
 		t.Errorf("want no QR code in a pipe, got %v\n%s", err, &piped)
 	}
 	master, slave := termtest.Open(t)
-	if err := printTo(slave, printInvitation, invitation); err != nil {
+	if err := printTo(screen.Open(slave, os.Getenv), printInvitation, invitation); err != nil {
 		t.Fatal(err)
 	}
 	var rows [][]rune

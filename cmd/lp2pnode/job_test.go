@@ -110,7 +110,7 @@ func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {
 		}))
 		defer server.Close()
 		var out strings.Builder
-		err := (&cli{err: &out}).confirmBan(t.Context(), client.New(server.URL), chain.RegisterAddress)
+		err := (&cli{err: toFile(&out)}).confirmBan(t.Context(), client.New(server.URL), chain.RegisterAddress)
 		if err != nil || !strings.Contains(out.String(), want) || (want == "") != (out.Len() == 0) {
 			t.Errorf("beside power %d: got %q, %v", others, &out, err)
 		}

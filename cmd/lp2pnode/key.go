@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -73,9 +74,9 @@ func printKeys(out *printer, entries []keys.Entry) {
 	if dataDirOf(entries[0]) != dataDirOf(entries[len(entries)-1]) {
 		columns++
 	}
-	out.row([]any{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...)
+	out.headings([]string{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...)
 	for _, e := range entries {
-		out.row([]any{e.Name, e.Address, encryption(e), dataDirOf(e)}[:columns]...)
+		out.row([]any{e.Name, e.Address, encryption(e), whole(dataDirOf(e))}[:columns]...)
 	}
 }
 
@@ -93,7 +94,7 @@ func printKey(out *printer, e keys.Entry) {
 	out.row("name", e.Name)
 	out.row("address", e.Address)
 	out.row("encrypted", encryption(e))
-	out.row("file", e.File)
+	out.row("file", whole(e.File))
 }
 
 func newKeyNew(k *keyring) *cobra.Command {
@@ -427,7 +428,7 @@ func (k *keyring) newPassphrase(ctx context.Context, name string) (p keys.Passph
 // askPassphrase asks on the terminal, and does not show the answer. If ctx ends, it leaves the
 // terminal as it was.
 func (k *keyring) askPassphrase(ctx context.Context, question string) (p keys.Passphrase, err error) {
-	fd, ok := terminalOf(k.in)
+	fd, ok := screen.Descriptor(k.in)
 	before, err := term.GetState(fd)
 	if !ok || err != nil {
 		return p, usagef("cannot ask for a passphrase without a terminal: use --passphrase-file or %s", passphraseVariable)

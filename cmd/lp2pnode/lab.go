@@ -108,7 +108,7 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 			return server.Serve(ctx, startup.HandOver(ctx, server))
 		})
 		page := "http://" + reachable(listener.Addr().String()) + "/#/lab"
-		if c.out.width > 0 && steps == nil {
+		if c.out.isTerminal() && steps == nil {
 			_ = browse(c.env, page) // if it fails, the next line says what to do
 		}
 		c.out.printf("%d nodes run. To see and change their network, open this page in a browser: %s\n", cfg.Nodes, page)

@@ -77,7 +77,7 @@ func printChains(out *printer, list []listedChain) {
 		out.printf("This machine has no chain of yours yet. Start a node with lp2pnode, or create a ledger with lp2pnode found.\n")
 		return
 	}
-	out.row("CHAIN", "STATE", "GENESIS", "DATA DIRECTORY")
+	out.headings("CHAIN", "STATE", "GENESIS", "DATA DIRECTORY")
 	for _, one := range list {
 		name := cmp.Or(one.ChainID, "?")
 		if one.IsDefault {
@@ -96,7 +96,7 @@ func printChains(out *printer, list []listedChain) {
 		if one.Genesis != (chain.Hash{}) {
 			genesis = one.Genesis.Short()
 		}
-		out.row(name, state, genesis, one.DataDir)
+		out.row(name, state, genesis, whole(one.DataDir))
 	}
 }
 

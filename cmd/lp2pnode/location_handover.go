@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
@@ -47,9 +48,8 @@ func (c *cli) suggestChoice(one localChain) {
 // isAttended reports whether standard input and standard output are both terminals.
 func (c *cli) isAttended() bool {
 	stdout := cmp.Or(c.results, c.out)
-	_, hasKeyboard := terminalOf(c.in)
-	_, hasScreen := terminalOf(stdout.w)
-	return hasKeyboard && hasScreen
+	_, hasKeyboard := screen.Descriptor(c.in)
+	return hasKeyboard && stdout.isTerminal()
 }
 
 // endHandoverTo makes the trial the default again if it has handed over to this directory.

@@ -4,17 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
 
 // humanLines returns the log lines for a terminal, without the time.
 func humanLines(colour bool, write func(*slog.Logger)) string {
 	var b strings.Builder
-	write(slog.New(humanHandler{log: &humanLog{out: &b, colour: colour}, level: slog.LevelInfo}))
+	write(slog.New(humanHandler{log: newHumanLog(screen.New(&b, screen.Terminal{HasColours: colour})), level: slog.LevelInfo}))
 	var lines []string
 	for line := range strings.Lines(b.String()) {
 		if _, err := time.Parse(time.TimeOnly, line[:min(8, len(line))]); err == nil {
@@ -42,9 +44,9 @@ func TestTerminalLogIsShortAndAligned(t *testing.T) {
 		log.Debug("never")
 	})
 	want := `  mined block 42              000000…0000f9  3.1 s
-  received block 7            000000…0000f9  by anna  via …oaMtimQ5
+  received block 7            000000…0000f9  by …4kx6nXTN  via …oaMtimQ5  "anna"
   received block 7            000000…0000f9  by …4kx6nXTN
-  peer disconnected           peer …oaMtimQ5  closed  after 6m6s
+  peer disconnected           …oaMtimQ5  after 6m6s  closed
   switched to another branch  000000…0000f9  block 44, 2 reverted, 3 added
   mining paused               looking for peers on the LAN
   something else              count 3  peer …oaMtimQ5
@@ -57,31 +59,58 @@ func TestTerminalLogIsShortAndAligned(t *testing.T) {
 	}
 }
 
-func TestColoursFollowTheEnvironment(t *testing.T) {
-	for _, row := range []struct {
-		env  environment
-		want bool
-	}{
-		{environment{"TERM=xterm"}, true},
-		{environment{"TERM=xterm", "NO_COLOR=1"}, false},
-		{environment{"TERM=xterm", "NO_COLOR="}, true},
-		{environment{"TERM=dumb"}, false},
-		{nil, false},
-		{environment{"WT_SESSION=1"}, true},
-	} {
-		if got := row.env.colour(); got != row.want {
-			t.Errorf("%v: want colours %t, got %t", row.env, row.want, got)
-		}
+func TestTerminalLogNamesOnlyThisNodeAndConnectedPeers(t *testing.T) {
+	const anna, bob, own = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5", "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN", "own"
+	var b strings.Builder
+	var level slog.LevelVar
+	human := newHumanLog(toFile(&b))
+	human.nameOwnNode(own, "lp2pnode/1 desk")
+	log := slog.New(humanHandler{log: human, level: &level})
+	receive := func(miner, note string) { log.Info("adopted", "height", 7, "peer", bob, "miner", miner, "note", note) }
+
+	level.Set(slog.LevelWarn)
+	log.Info("peer connected", "peer", bob, "agent", "lp2pnode/1 bob")
+	level.Set(slog.LevelInfo)
+	log.Info("peer connected", "peer", anna, "agent", "lp2pnode/1 anna")
+	log.Info("peer found", "peer", anna, "by", "mdns")
+	log.Info("synced", "blocks", 5, "height", 6, "peer", anna, "took", time.Second)
+	receive(anna, "anna")
+	receive(anna, "20.5 C")
+	receive(own, "bob")
+	log.Info("peer disconnected", "peer", anna, "reason", "closed", "after", time.Minute)
+	receive(anna, "anna")
+	log.Info("peer penalized", "peer", bob, "reason", "bad block", "points", 100, "of", 100, "error", errors.New("rule hash"))
+	log.Warn("peer banned", "peer", bob)
+	receive(bob, "")
+
+	const want = `peer connected              …oaMtimQ5  lp2pnode/1 anna
+peer found                  anna  by mDNS
+caught up to block 6        5 blocks from anna in 1 s
+received block 7            by anna  via bob
+received block 7            by anna  via bob  "20.5 C"
+received block 7            by desk  via bob  "bob"
+peer disconnected           anna  after 1m0s  closed
+received block 7            by …oaMtimQ5  via bob  "anna"
+peer penalized              bob  100 of 100 points  bad block: rule hash
+warning: peer banned        peer bob
+received block 7            by …4kx6nXTN  via …4kx6nXTN
+`
+	if got := regexp.MustCompile(`(?m)^[\d:]+  `).ReplaceAllString(b.String(), ""); got != want {
+		t.Errorf("want\n%s\ngot\n%s", want, got)
 	}
+}
+
+func TestErrorsAreRedOnAColourTerminal(t *testing.T) {
 	got := humanLines(true, func(log *slog.Logger) { log.Error("bad") })
-	if want := "\x1b[" + red + "merror: bad\x1b[0m"; !strings.Contains(got, want) {
+	if want := "\x1b[1;31merror: bad\x1b[0m"; !strings.Contains(got, want) {
 		t.Errorf("want %q, got %q", want, got)
 	}
 }
 
 func TestOnlyWarningsAreLoggedBeforeTheBanner(t *testing.T) {
 	var b strings.Builder
-	human := &humanLog{out: &b, hold: true}
+	human := newHumanLog(toFile(&b))
+	human.hold = true
 	log := slog.New(humanHandler{log: human, level: slog.LevelInfo})
 	log.Info("looking for peers")
 	log.Warn("a setting is unknown")
@@ -107,7 +136,7 @@ func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
 
 func TestTerminalLogShowsNamesInPlaceOfAddresses(t *testing.T) {
 	var b strings.Builder
-	log := slog.New(humanHandler{log: &humanLog{out: &b}, level: slog.LevelInfo})
+	log := slog.New(humanHandler{log: newHumanLog(toFile(&b)), level: slog.LevelInfo})
 	log.Warn("a validator is missing", "validator", "A", "also", "B", "names", "east and west", "reason", "silent", "hint", "tell their operators")
 	if got := b.String(); !strings.HasSuffix(got, "warning: validators are missing  east and west  silent\n") {
 		t.Errorf("got %q", got)

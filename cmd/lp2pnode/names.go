@@ -41,16 +41,6 @@ func namesOfEvent(e *client.Event) client.Names {
 	return names
 }
 
-// dropColumns removes the columns with these headings from the table.
-func (p *printer) dropColumns(headings ...string) {
-	for _, heading := range headings {
-		column := slices.Index(p.table.rows[0], heading)
-		for i, cells := range p.table.rows {
-			p.table.rows[i] = slices.Delete(cells, column, column+1)
-		}
-	}
-}
-
 // dropUnitColumns removes the columns about units from a table of transactions, on a chain with
 // organisations. A column stays if one of the transactions uses it.
 func dropUnitColumns(out *printer, txs []*chain.Transaction) {

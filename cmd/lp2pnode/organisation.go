@@ -115,7 +115,7 @@ func (c *cli) warnIfBehind(all *client.Organisations) {
 }
 
 func printOrganisations(out *printer, r organisationReport) {
-	out.row("ORGANISATION", "ADMINISTRATION KEY")
+	out.headings("ORGANISATION", "ADMINISTRATION KEY")
 	for _, o := range r.Organisations.Organisations {
 		out.row(o.Name, cmp.Or(o.Administrator, "removed"))
 	}

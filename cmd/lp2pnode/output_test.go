@@ -1,9 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,7 +11,11 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
+
+// toFile returns a stream that is no terminal.
+func toFile(w io.Writer) *screen.Stream { return screen.New(w, screen.Terminal{}) }
 
 // printTo prints a value for people.
 func printTo[T any](w io.Writer, text func(*printer, T), v T) error {
@@ -23,7 +27,7 @@ func TestPeersShowsDisconnectReasons(t *testing.T) {
 		now := time.Now()
 		var b strings.Builder
 		err := printTo(&b, printPeers, []client.Peer{
-			{ID: "12D3KooWA", State: client.PeerConnected, Since: now.Add(-90 * time.Second), Height: 7, Agent: "lp2pnode/1 desk-7", Latency: 1.25, Address: "/ip4/10.0.0.2/tcp/9470"},
+			{ID: "12D3KooWA", State: client.PeerConnected, Since: now.Add(-90 * time.Second), Height: 7, Agent: "lp2pnode/1 desk-7", Latency: 1.25, Address: "/ip4/10.0.0.2/tcp/9470", FoundBy: "mdns"},
 			{ID: "12D3KooWB", State: client.PeerRefused, Since: now.Add(-3 * time.Hour), Reason: "another genesis: 00ff"},
 			{ID: "12D3KooWC", State: client.PeerDisconnected, Since: now.Add(-72 * time.Hour), Agent: "evil\x1b[2J", Reason: "connection lost", Detail: "stream reset"},
 			{ID: "12D3KooWD", State: client.PeerConnected, Since: now, PausedUntil: now.Add(30 * time.Second), PauseReason: "too slow"},
@@ -33,13 +37,13 @@ func TestPeersShowsDisconnectReasons(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := `PEER       NAME    STATE         SINCE       HEIGHT  LATENCY  ADDRESS                 AGENT       REASON
-12D3KooWA  desk-7  connected     1m30s ago   7       1.2 ms   /ip4/10.0.0.2/tcp/9470  lp2pnode/1
-12D3KooWB  -       refused       3h0m ago    -       -        -                       -           another genesis: 00ff
-12D3KooWC  -       disconnected  3 days ago  0       -        -                       evil�[2J    connection lost: stream reset
-12D3KooWD  -       connected     0s ago      -       -        -                       -           paused for 30s: too slow
-12D3KooWE  -       banned        1m0s ago    -       -        -                       -           banned: bad block: rule work; the ban ends in 59m0s
-12D3KooWF  -       connected     0s ago      -       -        -                       -           paused 5m0s ago: stalled
+		want := `PEER       NAME    STATE         SINCE       HEIGHT  LATENCY  ADDRESS                 AGENT       FOUND    REASON
+12D3KooWA  desk-7  connected     1m30s ago   7       1.2 ms   /ip4/10.0.0.2/tcp/9470  lp2pnode/1  by mDNS
+12D3KooWB  -       refused       3h0m ago    -       -        -                       -           -        another genesis: 00ff
+12D3KooWC  -       disconnected  3 days ago  0       -        -                       evil�[2J    -        connection lost: stream reset
+12D3KooWD  -       connected     0s ago      -       -        -                       -           -        paused for 30s: too slow
+12D3KooWE  -       banned        1m0s ago    -       -        -                       -           -        banned: bad block: rule work; the ban ends in 59m0s
+12D3KooWF  -       connected     0s ago      -       -        -                       -           -        paused 5m0s ago: stalled
 `
 		if b.String() != want {
 			t.Errorf("want\n%s\ngot\n%s", want, b.String())
@@ -109,28 +113,39 @@ func TestStatusSpeaksOfMiningOnlyWhereNodesMine(t *testing.T) {
 	}
 }
 
-func TestTableFitsTheTerminal(t *testing.T) {
-	const peer, reason = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5", "connection lost: stream reset by the peer"
-	for _, row := range []struct {
-		width int
-		want  string
-	}{
-		{0, "PEER                                                  NOTE   ADDRESS                 REASON\n" + peer + "  hello  /ip4/10.0.0.2/tcp/9470  " + reason + "\n"},
-		{90, "PEER       NOTE   ADDRESS                 REASON\n…oaMtimQ5  hello  /ip4/10.0.0.2/tcp/9470  " + reason + "\n"},
-		{60, "PEER       NOTE   REASON\n…oaMtimQ5  hello  " + reason + "\n"},
-		{42, "PEER       NOTE   REASON\n…oaMtimQ5  hello  connection lost: stream\n                  reset by the peer\n"},
+func TestOnlyWideKeepsATableUnabridged(t *testing.T) {
+	const peer = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5"
+	for wide, want := range map[bool]string{
+		false: "PEER       STATE\n…oaMtimQ5  connected\n",
+		true:  "PEER" + strings.Repeat(" ", 50) + "STATE\n" + peer + "  connected\n",
 	} {
 		var b strings.Builder
-		table := &printer{w: &b, width: row.width}
-		table.row("PEER", "NOTE", "ADDRESS", "REASON").fit("ADDRESS")
-		table.row(peer, "hello", "/ip4/10.0.0.2/tcp/9470", reason)
-		if err := table.flush(); err != nil {
-			t.Fatal(err)
-		}
-		if b.String() != row.want {
-			t.Errorf("%d columns: want\n%s\ngot\n%s", row.width, row.want, b.String())
+		out := newPrinter(screen.New(&b, screen.Terminal{Width: 60}))
+		out.wide = wide
+		out.headings("PEER", "STATE").abridge()
+		out.row(peer, "connected")
+		if err := out.flush(); err != nil || b.String() != want {
+			t.Errorf("with --wide=%t: want\n%s\ngot %v and\n%s", wide, want, err, &b)
 		}
 	}
+}
+
+func TestStatusShowsTheOutcomesOfTheTopicValidator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // with a fixed clock
+		last := &client.Rejection{Rule: "hash", Peer: "12D3KooWA", Agent: "lp2pnode/1 mallory", At: time.Now().Add(-time.Minute)}
+		for want, counts := range map[string]*client.TopicCounts{
+			"": nil,
+			"topic blocks  3 accepted and 0 rejected by the validator since the start\n": {Accept: 3},
+			"topic blocks  3 accepted and 1 rejected by the validator since the start; " +
+				"the last rejection was 1m0s ago, for rule hash, from mallory (12D3KooWA)\n": {Accept: 3, Reject: 1, LastRejection: last},
+		} {
+			var b strings.Builder
+			err := printTo(&b, printStatus, &client.Status{BlocksTopic: counts})
+			if got := regexp.MustCompile(`topic.*\n`).FindString(b.String()); err != nil || got != want {
+				t.Errorf("want %q, got %q and %v", want, got, err)
+			}
+		}
+	})
 }
 
 func TestCommandFailsIfItCannotPrint(t *testing.T) {
@@ -185,18 +200,6 @@ func TestProgressShowsPercentAndTimeLeft(t *testing.T) {
 			t.Errorf("%d of %d after %s: want %q, got %q", row.done, row.total, row.took, "verify "+row.want, got)
 		}
 	}
-}
-
-func TestProgressIsOneLine(t *testing.T) {
-	var b bytes.Buffer
-	p := &progress{out: &b, width: 10}
-	p.line("a text that is long")
-	p.line("é\x1b[2J")
-	p.end()
-	if want := "\r\x1b[Ka text th\r\x1b[Ké�[2J\r\x1b[K"; b.String() != want {
-		t.Errorf("want %q, got %q", want, b.String())
-	}
-	(&progress{}).line("without a terminal")
 }
 
 func TestReasonOfAPeerIsShort(t *testing.T) {

@@ -38,12 +38,22 @@ func newPeers(c *cli) *cobra.Command {
 	}), newPeersForget(c))
 }
 
+// foundTexts say how a peer was found, for each value of [client.Peer.FoundBy].
+var foundTexts = map[string]string{
+	"mdns":      "by mDNS",
+	"bootstrap": "by --bootstrap",
+	"peer":      "through another peer",
+	"book":      "in the peer book",
+	"inbound":   "it dialled this node",
+}
+
 func printPeers(out *printer, peers []client.Peer) {
 	if len(peers) == 0 {
 		out.printf("no peers yet\n")
 		return
 	}
-	out.row("PEER", "NAME", "STATE", "SINCE", "HEIGHT", "LATENCY", "ADDRESS", "AGENT", "REASON").fit("AGENT", "ADDRESS", "LATENCY")
+	out.headings("PEER", "NAME", "STATE", "SINCE", "HEIGHT", "LATENCY", "ADDRESS", "AGENT", "FOUND", "REASON").
+		abridge("AGENT", "ADDRESS", "LATENCY", "SINCE", "HEIGHT")
 	for _, p := range peers {
 		height, latency := "-", "-"
 		if p.Agent != "" {
@@ -53,7 +63,8 @@ func printPeers(out *printer, peers []client.Peer) {
 			latency = fmt.Sprintf("%.1f ms", p.Latency)
 		}
 		agent, name, _ := strings.Cut(p.Agent, " ")
-		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"), peerReason(p))
+		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
+			cmp.Or(foundTexts[p.FoundBy], "-"), peerReason(p))
 	}
 }
 
@@ -133,7 +144,7 @@ func printBans(out *printer, bans []client.Ban) {
 		out.printf("no peer is banned\n")
 		return
 	}
-	out.row("PEER", "SINCE", "ENDS", "TIMES", "REASON").fit("TIMES")
+	out.headings("PEER", "SINCE", "ENDS", "TIMES", "REASON") // not abridged: ban remove needs the id
 	for _, b := range bans {
 		out.row(b.ID, ago(b.Since), ago(b.Until), b.Times, reasonText(b.Reason, b.Detail))
 	}
@@ -252,7 +263,11 @@ func printMembers(out *printer, group *client.Members) {
 		if i := slices.IndexFunc(group.Nodes, func(n client.MemberNode) bool { return n.ID == id }); i >= 0 {
 			note += memberNote(group.Nodes[i])
 		}
-		out.printf("%s%s\n", id, note)
+		if note == "" {
+			out.printf("%s\n", id)
+		} else {
+			out.labelled(string(id)+"  ", strings.TrimPrefix(note, "  "))
+		}
 	}
 	if slices.ContainsFunc(group.Nominees, func(n client.Nominee) bool { return n.ID != group.Owner }) {
 		out.printf("\n")

@@ -13,7 +13,7 @@ import (
 func printDiscovery(out *printer, d *client.Discovery) {
 	for _, m := range d.Missing {
 		out.printf("\nThe %s.\n", printable(m.String()))
-		out.printf("  fix: %s\n", printable(m.Fix))
+		out.labelled("  fix: ", m.Fix)
 	}
 	separator := "\n"
 	for _, i := range d.Interfaces {

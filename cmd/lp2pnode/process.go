@@ -45,7 +45,7 @@ type queuedFile struct {
 	file *os.File
 }
 
-// Fd lets terminalOf examine the file.
+// Fd lets package screen examine the file.
 func (f queuedFile) Fd() uintptr { return f.file.Fd() }
 
 // haveOneReader reports whether two streams lead to the same file, pipe, socket or terminal.

@@ -259,7 +259,7 @@ func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
 		fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"block":%q,"confirmations":6}}`, id, block)
 	}))
 	defer server.Close()
-	c := &cli{err: io.Discard}
+	c := &cli{err: toFile(io.Discard)}
 	if _, err := newWaiter(c, client.New(server.URL), id).receipt(t.Context()); err != nil || receipts != 2 {
 		t.Errorf("want the receipt asked for again, got %d, %v", receipts, err)
 	}
@@ -311,7 +311,7 @@ func TestReceiptWaitsForAFinalTip(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	c := &cli{err: io.Discard}
+	c := &cli{err: toFile(io.Discard)}
 	got, err := newWaiter(c, client.New(server.URL), id).receipt(t.Context())
 	if err != nil || got.Finality == nil || len(asked) != 2 || asked[1] <= asked[0] {
 		t.Errorf("asked with %d confirmations, got %+v, %v", asked, got, err)

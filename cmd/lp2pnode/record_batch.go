@@ -57,7 +57,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
 		Delay:   func(why error) { line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why)) },
 		Progress: func(items uint64) {
-			if line.width > 0 && time.Since(line.shown) > progressInterval {
+			if line.out.CanRedraw() && time.Since(line.shown) > progressInterval {
 				line.shown = time.Now()
 				line.line("read " + count(items, thing))
 			}

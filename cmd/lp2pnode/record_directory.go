@@ -138,6 +138,6 @@ func (d *directoryReport) summarize(entries int) {
 
 func printRecorded(out *printer, done []recordedFile) {
 	for _, f := range done {
-		out.row(f.ID, f.File)
+		out.row(f.ID, whole(f.File))
 	}
 }

@@ -163,7 +163,7 @@ func TestWaitSaysOnceThatTheNodeIsAway(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	var out strings.Builder
-	w := newWaiter(&cli{err: &out}, client.New(server.URL), chain.Hash{})
+	w := newWaiter(&cli{err: toFile(&out)}, client.New(server.URL), chain.Hash{})
 	w.warn(t.Context())
 	if w.warn(t.Context()); strings.Count(out.String(), "to come back") != 1 {
 		t.Errorf("got %q", &out)

@@ -50,7 +50,7 @@ func (r *recorder) recordVersion(ctx context.Context, o job.RecordOptions) error
 	o.LeftOut = func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) }
 	o.Warn = func(why error) { line.note("warning: " + oneLine(why)) }
 	o.Progress = func(items uint64) {
-		if line.width > 0 && time.Since(line.shown) > progressInterval {
+		if line.out.CanRedraw() && time.Since(line.shown) > progressInterval {
 			line.shown = time.Now()
 			line.line("read " + count(items, "file"))
 		}

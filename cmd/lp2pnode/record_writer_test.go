@@ -12,7 +12,7 @@ import (
 
 func TestFilesOfARevokedKeyGetOneReason(t *testing.T) {
 	var out strings.Builder
-	report := &directoryReport{line: &progress{out: &out}}
+	report := &directoryReport{line: &progress{out: toFile(&out)}}
 	for i := range 3 {
 		report.leaveOut(fmt.Sprint(i), &client.RevokedError{Why: errors.New("it is retired")})
 	}

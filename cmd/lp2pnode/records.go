@@ -177,7 +177,7 @@ func (l *listing) list(ctx context.Context, take func(*client.RecordPage) error)
 				return fmt.Errorf("--receipts: %w", err)
 			}
 		}
-		sharesTerminal := l.csv == "-" || l.json && l.out.width > 0 // the list appears while it is read
+		sharesTerminal := l.csv == "-" || l.json && l.out.isTerminal() // the list appears while it is read
 		if page.Next != "" && !sharesTerminal {
 			line.line(fmt.Sprintf("%s so far, at position %s", count(l.taken, "record"), page.Next))
 		}

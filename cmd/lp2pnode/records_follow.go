@@ -52,7 +52,7 @@ func (l *listing) followRecords(ctx context.Context, cmd *cobra.Command) (err er
 	return asUsage(err)
 }
 
-// printStreamed prints a record as one line and in one write, after its receipt is on disk.
+// printStreamed prints a record after its receipt is on disk. A program gets it as one line and in one write.
 func (l *listing) printStreamed(ctx context.Context, r export.Record) error {
 	if l.receipts != "" {
 		if err := l.writeReceipts(ctx, []client.RecordEntry{r.RecordEntry}); err != nil {
@@ -63,6 +63,13 @@ func (l *listing) printStreamed(ctx context.Context, r export.Record) error {
 		if err := newEncoder(l.out).Encode(l.withCutOff(r)); err != nil {
 			return err
 		}
+	} else if l.out.isTerminal() { // A position has to stay whole, which leaves no room for columns.
+		l.out.row("position", r.Position)
+		l.out.row("time", timestampText(r.Timestamp))
+		l.out.row("from", senderText(r.From, r.Organisation))
+		l.out.row("transaction", r.ID)
+		l.out.row("record", recordText(r.RecordEntry))
+		l.out.printf("\n")
 	} else {
 		l.out.printf("%s  %s  %s  %s  %s\n", r.Position, timestampText(r.Timestamp), senderText(r.From, r.Organisation), r.ID, recordText(r.RecordEntry))
 	}

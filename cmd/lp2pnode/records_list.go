@@ -2,24 +2,22 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
-	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/spool"
 )
 
-const (
-	// heldListBytes is how much of a list stays in memory. A shorter list is printed only if it is complete.
-	heldListBytes = 1 << 20
-	// rowsPerPart is how many rows of a table are laid out at a time.
-	rowsPerPart = 1000
-)
+// heldListBytes is how much of a list stays in memory. A shorter list is printed only if it is complete.
+const heldListBytes = 1 << 20
 
-var recordHeadings = []any{"TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD"}
+var (
+	recordHeadings         = []string{"TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD"}
+	optionalRecordHeadings = []string{"BLOCK", "TRANSACTION"}
+)
 
 // statusColumn is the index of STATUS in recordHeadings.
 const statusColumn = 4
@@ -33,12 +31,11 @@ type recordList struct {
 	text bytes.Buffer // JSON that is not printed yet
 
 	// A row has one more cell at its end, with its status in case that the node turns out to be behind.
-	rows   *spool.Lines
-	widths []int // of the widest cell in each column
+	rows *spool.Lines
 }
 
 func newRecordList(c *cli) *recordList {
-	return &recordList{cli: c, rows: spool.New(heldListBytes), widths: make([]int, len(recordHeadings)+1)}
+	return &recordList{cli: c, rows: spool.New(heldListBytes)}
 }
 
 func (l *recordList) close() { l.rows.Close() }
@@ -83,19 +80,12 @@ func (l *recordList) addJSON(r client.RecordEntry) error {
 	return err
 }
 
-// cells returns a row as the printer would show it.
-func (l *recordList) cells(values ...any) []string {
-	scratch := printer{width: l.out.width, wide: l.out.wide}
-	scratch.fit()
-	return scratch.row(values...).table.rows[0]
-}
-
 func (l *recordList) addRow(r client.RecordEntry) error {
-	cells := l.cells(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r, false), recordText(r), statusText(r, true))
-	for i, cell := range cells {
-		l.widths[i] = max(l.widths[i], utf8.RuneCountInString(cell))
+	var texts []string
+	for _, cell := range cellsOf(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r, false), recordText(r), statusText(r, true)) {
+		texts = append(texts, cell.Text)
 	}
-	l.rows.Add(strings.Join(cells, "\t")) // a cell has no control characters
+	l.rows.Add(strings.Join(texts, "\t")) // a cell has no control characters
 	return nil
 }
 
@@ -123,46 +113,37 @@ func (l *recordList) end(all *client.RecordPage, answer any) error {
 	return err
 }
 
-// printTable lays out the rows in parts. Each part has the headings and a row with the widest cells, so
-// all parts get the layout of the whole.
+// printTable lays out the rows from the spool.
 func (l *recordList) printTable(all *client.RecordPage) error {
-	if l.first == nil {
-		return nil
+	if err := l.out.flush(); err != nil || l.first == nil {
+		return err
 	}
-	choose := func(cells []string) []string {
-		if all.Behind != "" {
-			cells[statusColumn] = cells[len(recordHeadings)]
+	var readErr error
+	rows := func(yield func([]screen.Cell) bool) {
+		for row, err := range l.rows.All() {
+			if err != nil {
+				readErr = err
+				return
+			}
+			if !yield(spooledCells(row, all.Behind != "")) {
+				return
+			}
 		}
-		return cells[:len(recordHeadings)]
 	}
-	var widest []string
-	for _, width := range l.widths {
-		widest = append(widest, strings.Repeat("x", width))
+	table := screen.Table{Headings: recordHeadings, IsAbridged: l.out.isAbridged(), Optional: optionalRecordHeadings}
+	err := table.Write(l.out, l.out.width(), rows)
+	return cmp.Or(err, readErr)
+}
+
+// spooledCells returns the cells of a row from the spool, with the status that applies.
+func spooledCells(row string, isBehind bool) []screen.Cell {
+	texts := strings.Split(row, "\t")
+	if isBehind {
+		texts[statusColumn] = texts[len(recordHeadings)]
 	}
-	widest = choose(widest)
-	var part [][]string
-	hasHeadings := false
-	printPart := func() {
-		scratch := printer{width: l.out.width, wide: l.out.wide}
-		scratch.row(recordHeadings...).fit("BLOCK", "TRANSACTION")
-		scratch.table.rows = append(append(scratch.table.rows, slices.Clone(widest)), part...)
-		lines := slices.Delete(scratch.table.lines(), 1, 2)
-		if hasHeadings {
-			lines = lines[1:]
-		}
-		fmt.Fprintln(l.out, strings.Join(lines, "\n")) // flush returns the error
-		hasHeadings = true
-		part = nil
+	cells := make([]screen.Cell, len(recordHeadings))
+	for i := range cells {
+		cells[i].Text = texts[i]
 	}
-	for row, err := range l.rows.All() {
-		if err != nil {
-			return err
-		}
-		if len(part) == rowsPerPart {
-			printPart()
-		}
-		part = append(part, choose(strings.Split(row, "\t")))
-	}
-	printPart()
-	return l.out.flush()
+	return cells
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
 
-// The widest cells come last, so each part of a table depends on later ones.
+// The widest cells come last, so the layout of each row depends on later ones.
 func longList(n int) *client.RecordPage {
 	page := &client.RecordPage{Records: []client.RecordEntry{}, Next: "1:2", Height: 9}
 	for i := range n {
@@ -28,7 +29,7 @@ func TestAStreamedListLooksLikeOnePrintedAtOnce(t *testing.T) {
 	atOnce := func(out *printer, f found) {
 		for i, r := range f.Records {
 			if i == 0 {
-				out.row(recordHeadings...).fit("BLOCK", "TRANSACTION")
+				out.headings(recordHeadings...).abridge(optionalRecordHeadings...)
 			}
 			out.row(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r, f.Behind != ""), recordText(r))
 		}
@@ -43,14 +44,16 @@ func TestAStreamedListLooksLikeOnePrintedAtOnce(t *testing.T) {
 		{records: 1, json: true},
 		{records: 3000, json: true, behind: "it has no peers"},
 		{records: 1},
-		{records: rowsPerPart},
-		{records: rowsPerPart + 1, behind: "it has no peers"},
-		{records: rowsPerPart + 1, width: 80},
+		{records: 1000},
+		{records: 1000, behind: "it has no peers"},
+		{records: 1000, width: 80},
+		{records: 10, width: 40},
 	} {
 		var want, got bytes.Buffer
 		open := func(out *bytes.Buffer) *cli {
 			cli := newCLI(nil, nil, out, out)
-			cli.json, cli.out.width = c.json, c.width
+			cli.json = c.json
+			cli.out = newPrinter(screen.New(out, screen.Terminal{Width: c.width}))
 			return cli
 		}
 		page := longList(c.records)

@@ -3,6 +3,7 @@ package main
 import (
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/termtest"
 )
 
@@ -10,13 +11,13 @@ import (
 // SIGHUP from an operator reloads its configuration.
 func TestClosedTerminalIsDetected(t *testing.T) {
 	master, slave := termtest.Open(t)
-	if _, ok := terminalOf(slave); !ok {
+	if _, ok := screen.Descriptor(slave); !ok {
 		t.Error("an open terminal is not detected")
 	}
 	if err := master.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := terminalOf(slave); ok {
+	if _, ok := screen.Descriptor(slave); ok {
 		t.Error("a closed terminal still counts as one")
 	}
 }

@@ -42,7 +42,7 @@ func runNode(ctx context.Context, c *cli) error {
 	if err != nil {
 		return err
 	}
-	log := newLogger(ctx, unescaped(c.err), o)
+	log := newLogger(ctx, c.err, o)
 	defer log.human.release()
 	address, err := c.prepareAddress(ctx, o, log.Logger)
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *service) run(ctx context.Context, address *apiAddress) error {
 	select {
 	case <-ctx.Done():
 	case <-s.node.Ready():
-		if err := s.options.printBanner(s.out.w, s.node); err != nil {
+		if err := s.options.printBanner(s.out.stream, s.node); err != nil {
 			s.log.Warn("cannot print the banner", "error", err)
 		}
 		s.log.human.release()

@@ -124,6 +124,7 @@ func (c *cli) newService(o *options, n *node.Node, address *apiAddress, log *log
 		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
 	}
 	o.warnOfUnusedMiner(n, log.Logger)
+	log.human.nameOwnNode(n.ID(), o.node.Agent)
 	c.options = o
 	return &service{c, n, log}
 }

@@ -235,7 +235,7 @@ func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error 
 		return err
 	}
 	c := s.keys.cli
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+	if !c.canAsk() {
 		fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(t.To))
 		return nil
 	}
@@ -306,7 +306,7 @@ func printSent(out *printer, tx *sent) {
 
 // showSent prints a transaction, and on a terminal the next command.
 func (c *cli) showSent(tx *sent, err error) error {
-	if err = show(c, printSent)(tx, err); err == nil && !c.json && screenWidth(c.err) > 0 {
+	if err = show(c, printSent)(tx, err); err == nil && !c.json && c.err.IsTerminal() {
 		file := "receipt.json"
 		if _, err := os.Lstat(file); err == nil {
 			file = "receipt-" + tx.ID.String()[:12] + ".json"

@@ -86,7 +86,7 @@ func (s *sender) ensureOrder(ctx context.Context, data string) (tx *sent, done b
 // warnAndAsk prints a warning. On a terminal, it then returns an error unless the user agrees.
 func (c *cli) warnAndAsk(ctx context.Context, warning, question string) error {
 	fmt.Fprintln(c.err, "warning:", printable(warning))
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+	if !c.canAsk() {
 		return nil
 	}
 	yes, err := c.confirm(ctx, question)

@@ -111,14 +111,14 @@ func (v *sendProgress) noteDecision(ctx context.Context) {
 
 func (v *sendProgress) draw(ctx context.Context, p client.SendProgress) {
 	switch {
-	case v.total > 1 && v.line.width > 0: // submitting is one half of the work
+	case v.total > 1 && v.line.out.CanRedraw(): // submitting is one half of the work
 		v.line.show(uint64(2*(p.Recorded+p.Refused)+p.Pending), uint64(2*v.total))
 	case v.total > 1 && v.changed.Sub(v.noted) > checkInterval:
 		v.noted = time.Now()
 		v.line.note(fmt.Sprintf("%d of %d recorded, %d pending", p.Recorded, v.total, p.Pending))
 	case v.total <= 1 && p.Status != nil:
 		v.show(p.Status.State, v.receiptText(p.Status))
-	case v.total <= 1 && p.Pending > 0 && (v.line.width > 0 || v.verbose):
+	case v.total <= 1 && p.Pending > 0 && (v.line.out.CanRedraw() || v.verbose):
 		if s, err := v.node.Transaction(client.KeepTrying(ctx, 0, nil), v.id); err == nil && (s.Included == nil || !s.Included.Final) {
 			v.show(s.State, v.receiptText(s))
 		}

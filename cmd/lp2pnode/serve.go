@@ -95,7 +95,7 @@ func newServe(c *cli) *cobra.Command {
 }
 
 func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
-	log := newLogger(ctx, unescaped(s.err), s.options)
+	log := newLogger(ctx, s.err, s.options)
 	log.human.release()
 	if err := s.check(cmd); err != nil {
 		return err

@@ -81,7 +81,7 @@ func printTokens(out *printer, list []client.TokenInfo) {
 		out.printf("there are no reading tokens; make one with lp2pnode token add NAME\n")
 		return
 	}
-	out.row("NAME", "MADE")
+	out.headings("NAME", "MADE")
 	for _, t := range list {
 		out.row(t.Name, ago(t.Since))
 	}

@@ -190,7 +190,7 @@ func printPool(out *printer, p *client.Pool, named bool) {
 		return
 	}
 	out.printf("\n")
-	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "BYTES", "SEEN", "STATE").fit("BYTES", "NONCE")
+	out.headings("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "BYTES", "SEEN", "STATE").abridge("BYTES", "NONCE")
 	var txs []*chain.Transaction
 	for _, e := range p.Transactions {
 		tx, state := e.Transaction, "ready"

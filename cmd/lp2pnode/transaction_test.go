@@ -190,7 +190,7 @@ func TestPaymentToAnUnusedAddressWarns(t *testing.T) {
 
 func TestOnlyYesConfirms(t *testing.T) {
 	for answer, want := range map[string]bool{"y\n": true, "Yes\r\n": true, "\n": false, "": false, "n\n": false, "yellow\n": false} {
-		terminal := &cli{in: strings.NewReader(answer), err: io.Discard}
+		terminal := &cli{in: strings.NewReader(answer), err: toFile(io.Discard)}
 		if got, err := terminal.confirm(t.Context(), "Send it?"); err != nil || got != want {
 			t.Errorf("%q: want %t, got %t, %v", answer, want, got, err)
 		}
@@ -293,7 +293,7 @@ func nodeWithTx(t *testing.T, id chain.Hash, status string) (url string) {
 
 func TestWaitEndsIfTheNodeDoesNotKnowTheTransaction(t *testing.T) {
 	id := chain.Hash{1}
-	c := &cli{err: io.Discard}
+	c := &cli{err: toFile(io.Discard)}
 	w := newWaiter(c, client.New(nodeWithTx(t, id, `"state":"unknown"`)), id)
 	w.arrival = 10 * time.Millisecond
 	_, err := w.wait(t.Context(), 3, "")

@@ -107,7 +107,7 @@ func (c *cli) confirmAdoption(ctx context.Context, a *client.Adoption, quorum bo
 	if quorum {
 		fmt.Fprintln(c.err, "warning: a validator that is too old counts as offline after the adoption, so the ledger may tolerate no further failure")
 	}
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+	if !c.canAsk() {
 		return nil
 	}
 	yes, err := c.confirm(ctx, fmt.Sprintf("Sign for rules %d?", a.Version))
@@ -125,7 +125,7 @@ func adoptionLabel(n client.AdoptionNode) string {
 }
 
 func printAdoption(out *printer, a *client.Adoption) {
-	out.row("NODE", "NAME", "VALIDATOR", fmt.Sprint("RULES ", a.Version))
+	out.headings("NODE", "NAME", "VALIDATOR", fmt.Sprint("RULES ", a.Version))
 	var missing []string
 	for _, n := range a.Nodes {
 		role := "no"

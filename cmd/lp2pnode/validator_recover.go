@@ -221,7 +221,7 @@ func confirmLosses(ctx context.Context, c *cli, a *recovery.Adoption) error {
 	if a.From.Before(time.Now()) {
 		fmt.Fprintln(c.err, "warning: not all of these blocks are ahead of this clock; if the file was made with a clock that was behind, nobody should adopt it")
 	}
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+	if !c.canAsk() {
 		return nil
 	}
 	yes, err := c.confirm(ctx, "Is this clock right, and do all operators adopt this file?")

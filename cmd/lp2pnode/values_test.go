@@ -232,17 +232,6 @@ func TestNoEscapeInAFileNameIsPrinted(t *testing.T) {
 	}
 }
 
-func TestEscaperJoinsCharactersAcrossWrites(t *testing.T) {
-	var got strings.Builder
-	e := &escaper{raw: &got}
-	for _, b := range []byte("ü\u009b€\n") {
-		_, _ = e.Write([]byte{b})
-	}
-	if want := "ü\\u009b€\n"; got.String() != want {
-		t.Errorf("want %q, got %q", want, got.String())
-	}
-}
-
 func TestPathsAreQuotedForTheShellsOfWindows(t *testing.T) {
 	for text, want := range map[string]string{
 		`C:\a\b.txt`: `C:\a\b.txt C:\a\b.txt`, `a b&c`: `"a b&c" "a b&c"`, `it's $5`: `"it's $5" 'it''s $5'`,

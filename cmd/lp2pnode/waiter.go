@@ -149,7 +149,7 @@ func (w *waiter) show(state client.TxState, text string) (changed bool) {
 	changed = state != w.state && state != client.StateReplaced && state != client.StateExpired
 	w.state = state
 	w.line.line(text)
-	if changed && w.line.width == 0 {
+	if changed && !w.line.out.CanRedraw() {
 		w.line.note(text)
 	}
 	return changed

@@ -85,7 +85,7 @@ func TestCommandsWarnOnceOfANodeThatLacksOneBlock(t *testing.T) {
 func TestALongCommandSaysOnceAMinuteThatItsNodeHasFallenBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		warnings := &nodeWarnings{out: &out}
+		warnings := &nodeWarnings{out: toFile(&out)}
 		warnings.flush()
 		for range 90 {
 			warnings.add(client.Diagnosis{Code: client.CodeNodeBehind, Detail: "behind"})

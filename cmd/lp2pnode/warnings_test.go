@@ -44,7 +44,7 @@ func TestWarningsOutlastAChangeOfTheNodesAddress(t *testing.T) {
 	write(t, filepath.Join(dir, "api.token"), strings.Repeat("5e", 32))
 	write(t, filepath.Join(dir, "node.json"), fmt.Sprintf(`{"pid":1,"api":%q}`, server.URL))
 	var out strings.Builder
-	warnings, api := &nodeWarnings{out: &out}, client.New(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))
+	warnings, api := &nodeWarnings{out: toFile(&out)}, client.New(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))
 	warnings.watch(api)
 	useTokenOf(dir, api)
 	if _, err := api.Pool(t.Context(), 0, 0); err != nil || api.URL() != server.URL {

@@ -336,7 +336,7 @@ func (k *keyring) printWriters(out *printer, list []listedWriter) {
 	if slices.ContainsFunc(list, func(w listedWriter) bool { return w.Label != "" }) {
 		heading = "LABEL"
 	}
-	out.row("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE", heading) // not shortened: writer revoke needs the address
+	out.headings("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE", heading) // not abridged: writer revoke needs the address
 	for _, w := range list {
 		revoked, state := "-", writerState(w.Writer)
 		if w.Revoked > 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
@@ -23,7 +24,7 @@ const maxLabelLetters = 200
 
 func cleanLabel(text string) (string, error) {
 	label := input.Trim(text)
-	if !utf8.ValidString(label) || strings.ContainsFunc(label, movesCursor) || utf8.RuneCountInString(label) > maxLabelLetters {
+	if !utf8.ValidString(label) || strings.ContainsFunc(label, screen.MovesCursor) || utf8.RuneCountInString(label) > maxLabelLetters {
 		return "", fmt.Errorf("want one line of at most %d letters in UTF-8, got %.60q", maxLabelLetters, text)
 	}
 	return label, nil

@@ -12,7 +12,7 @@ func TestMarkdownBecomesText(t *testing.T) {
 	const page = "# Title\n\nSee **the\nlong** [page](keys.md#a), [code](../x.go) and ![a picture](a.png)\n\n" +
 		"```sh\nls  | wc\n\n# no heading\n```\n\n- one two three four five six seven\n  eight\n1. nine\n\n" +
 		"| a | b | c |\n|---|---|---|\n| `x\\|y` | | two |\n"
-	const want = "Title\n=====\n\nSee the long page (lp2pnode\nhelp keys), code (x.go in the\nsource repository) and\n\n" +
+	const want = "Title\n=====\n\nSee the long page\n(lp2pnode help keys), code\n(x.go in the source\nrepository) and\n\n" +
 		"    ls  | wc\n    \n    # no heading\n\n- one two three four five six\n  seven eight\n1. nine\n\n- `x|y`\n    c: two\n"
 	if got := render(page, 30); got != want {
 		t.Errorf("want\n%s\ngot\n%s", want, got)

@@ -2,7 +2,8 @@ package manual
 
 import (
 	"strings"
-	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
 
 // Wrap fills the paragraphs and list items of a text to a width, or puts each on one line if the width
@@ -32,20 +33,7 @@ func Wrap(text string, width int) string {
 	return strings.Join(out, "\n")
 }
 
-// fill breaks words into lines, the first of which has its own indentation. It never breaks a word.
+// fill breaks words into lines, the first of which has its own indentation. It never breaks a word or a command.
 func fill(words, first, others string, width int) string {
-	var text strings.Builder
-	line, empty := first, true
-	for word := range strings.FieldsSeq(words) {
-		switch {
-		case empty:
-		case width > 0 && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width:
-			text.WriteString(line + "\n")
-			line = others
-		default:
-			line += " "
-		}
-		line, empty = line+word, false
-	}
-	return text.String() + line
+	return screen.WrapIndented(first, strings.Join(strings.Fields(words), " "), len(others), width)
 }

@@ -1,0 +1,62 @@
+// Package peernames says what to call a node in output for people. The web UI has the same rule.
+//
+// A node is called by the name in its agent string, but only while it is the node that is asked or one of its connected peers,
+// because only then is the name known to come from the holder of the key. A block's text is never a name, since anyone can
+// put any text into a block.
+package peernames
+
+import (
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+)
+
+// Names has the name of each known node by its peer id, which is also its address as a miner. A name may be empty.
+type Names map[string]string
+
+// Add notes a node with its agent string, in which the name follows the version.
+func (n Names) Add(id, agent string) {
+	_, name, _ := strings.Cut(agent, " ")
+	n[id] = strings.TrimSpace(name)
+}
+
+// Of returns the name of a node, or its full id if it has none. The end of the id follows a name that could be taken for
+// another node.
+func (n Names) Of(id string) string {
+	switch name := n[id]; {
+	case name == "":
+		return id
+	case n.isAmbiguous(id):
+		return name + " (" + abbrev.Shorten(id) + ")"
+	default:
+		return name
+	}
+}
+
+// shownEnd is how many characters of an id its abbreviation has.
+const shownEnd = 8
+
+func (n Names) isAmbiguous(id string) bool {
+	name := n[id]
+	for _, markOfID := range []string{"…", "...", "12D3Koo"} {
+		if strings.Contains(name, markOfID) {
+			return true
+		}
+	}
+	for other, otherName := range n {
+		imitates := strings.Contains(name, other[max(0, len(other)-shownEnd):])
+		if other != id && (imitates || strings.EqualFold(name, otherName)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Quote returns the text of a miner's block in quotation marks. It returns "" if there is no text, or if the text only
+// repeats the miner's known name, as it does by default.
+func (n Names) Quote(miner, text string) string {
+	if text == "" || text == n[miner] {
+		return ""
+	}
+	return `"` + strings.ReplaceAll(text, `"`, `\"`) + `"`
+}

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
+)
+
+// forkReport is what the command forks shows.
+type forkReport struct {
+	Blocks []client.BlockInfo `json:"blocks"`
+	Reorgs []client.Reorg     `json:"reorgs"`
+
+	final  chain.Cursor // the last final block; zero on a chain without validators
+	miners peernames.Names
+}
+
+func newForks(c *cli) *cobra.Command {
+	var depth uint64
+	cmd := &cobra.Command{
+		Use:   "forks",
+		Short: "Show side branches near the tip, and the latest reorgs.",
+		Long: `Show side branches near the tip, and the latest reorgs.
+
+When two miners find a block at the same time, the chain forks into two branches, and every node
+follows the one with the most work. If the other branch overtakes it, the node switches branches,
+which is called a reorg. The node then reverts the blocks of the old branch, and returns their
+transactions to the mempool. On a chain with validators, a finalized block counts more than any work.`,
+		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
+	}
+	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
+	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+		blocks, err := node.Forks(ctx, depth)
+		if err != nil {
+			return err
+		}
+		report := &forkReport{Blocks: blocks}
+		report.Reorgs, err = node.Reorgs(ctx, 10)
+		if err == nil && !c.json {
+			err = report.askStatus(ctx, node)
+		}
+		return show(c, printForks)(report, err)
+	})
+}
+
+// askStatus adds what only the text for people needs.
+func (r *forkReport) askStatus(ctx context.Context, node *client.Client) error {
+	status, err := node.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if status.Final != nil {
+		r.final = *status.Final
+	}
+	r.miners = askNames(ctx, node, status)
+	return nil
+}
+
+func printForks(out *printer, r *forkReport) {
+	if len(r.Blocks) == 0 {
+		return
+	}
+	sides := sideBranches(r.Blocks)
+	low, high := r.Blocks[0].Height, r.Blocks[len(r.Blocks)-1].Height
+	if len(sides) == 0 {
+		out.printf("No side branches: blocks %d to %d are one line.\n", low, high)
+	} else {
+		branches := "1 side branch"
+		if len(sides) > 1 {
+			branches = fmt.Sprintf("%d side branches", len(sides))
+		}
+		out.printf("%s between blocks %d and %d.%s\n\n", branches, low, high, r.whyTheBestWins(sides))
+		out.headings("LEAVES AFTER", "LENGTH", "LAST BLOCK", "FIRST SEEN", "LAST MADE BY").abridge("FIRST SEEN")
+		for _, side := range sides {
+			first, last := side[0], side[len(side)-1]
+			beginning, length := fmt.Sprintf("block %d", first.Height-1), count(len(side), "block")
+			if beginsBelow := first.Height == low && first.Parent != r.Blocks[0].Parent; beginsBelow {
+				beginning += " or earlier"
+				length = "at least " + length
+			}
+			out.row(beginning, length, last.Hash, ago(first.Seen), minerText(r.miners, last.Miner, last.Data))
+		}
+	}
+	if len(r.Reorgs) == 0 {
+		out.printf("\nNo reorgs: this node has never reverted a block.\n")
+		return
+	}
+	out.printf("\nReorgs, the latest first:\n")
+	for _, e := range r.Reorgs {
+		out.printf("\n")
+		out.labelled(e.At.Local().Format(time.DateTime)+"  ", whySwitched(e))
+		out.labelled("    ", fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length))
+	}
+}
+
+// whySwitched says what has decided a reorg. Only the validators can make a node switch without more work.
+func whySwitched(e client.Reorg) string {
+	switch {
+	case e.New.Length == 0:
+		return "The node gave up blocks, because the validators have ended the ledger or agreed on a recovery."
+	case e.Source.Origin == chain.FromFinality || e.New.Work.Cmp(e.Old.Work) <= 0:
+		return "The node switched to the branch that the validators have finalized, because finality counts more than work."
+	}
+	return "The node switched to a branch with more work."
+}
+
+// whyTheBestWins returns a sentence for each reason for which side branches have lost, each with a space before it.
+func (r *forkReport) whyTheBestWins(sides [][]client.BlockInfo) (text string) {
+	var tip client.BlockInfo
+	for _, b := range r.Blocks {
+		if b.Best {
+			tip = b
+		}
+	}
+	var ruledOut, lighter, equal int
+	for _, side := range sides {
+		switch work := side[len(side)-1].Work.Cmp(tip.Work); {
+		case side[0].Height <= r.final.Height:
+			ruledOut++
+		case work < 0:
+			lighter++
+		case work == 0:
+			equal++
+		}
+	}
+	for _, reason := range []struct {
+		branches  int
+		all, some string
+	}{
+		{ruledOut, "The validators have finalized the best chain, and finality counts more than work.", "Finality has ruled out %d of them."},
+		{lighter, "The best chain has more work.", "The best chain has more work than %d of them."},
+		{equal, "The work is equal, so the node stays on the branch that it had first.", "The best chain has as much work as %d of them, and the node had it first."},
+	} {
+		if reason.branches == len(sides) {
+			return " " + reason.all
+		}
+		if reason.branches > 0 {
+			text += " " + fmt.Sprintf(reason.some, reason.branches)
+		}
+	}
+	return text
+}
+
+// sideBranches returns the blocks of each side branch, ascending. A branch that leaves
+// another side branch begins where it leaves it.
+func sideBranches(blocks []client.BlockInfo) [][]client.BlockInfo {
+	var sides [][]client.BlockInfo
+	for _, b := range blocks { // ordered by height
+		if b.Best {
+			continue
+		}
+		i := slices.IndexFunc(sides, func(side []client.BlockInfo) bool { return side[len(side)-1].Hash == b.Parent })
+		if i < 0 {
+			sides, i = append(sides, nil), len(sides)
+		}
+		sides[i] = append(sides[i], b)
+	}
+	return sides
+}

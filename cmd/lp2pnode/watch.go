@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+)
+
+func newWatch(c *cli) *cobra.Command {
+	var from uint64
+	var kinds []string
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Follow the chain, and show blocks as they are added or reverted.",
+		Long: `Show each new block of the best chain, and each block that is reverted because another branch has
+won. Use --kinds to see other events as well. The command runs until you press Ctrl-C. If the
+connection is lost, it reconnects and continues where it left off.`,
+		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final",
+	}
+	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
+	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start with the block at this `HEIGHT` instead of the next new block.")
+	c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+		ctx = c.keepTrying(ctx)
+		var after chain.Cursor // the zero cursor is the tip
+		if cmd.Flags().Changed("from-height") {
+			parent, err := findBlock(waitWhileBehind(ctx), node, strconv.FormatUint(max(from, 1)-1, 10))
+			if err != nil {
+				return err
+			}
+			after = parent.Cursor()
+		} else if !c.json {
+			fmt.Fprintf(c.err, "Waiting for events of %s. Press Ctrl-C to stop.\n", node.Redacted())
+		}
+		var wanted []client.EventKind
+		for _, kind := range kinds {
+			wanted = append(wanted, client.EventKind(kind))
+		}
+		defer pollCutOff(ctx, node)()
+		var w watched
+		for e, err := range node.Events(ctx, after, wanted...) {
+			if err != nil {
+				return err
+			}
+			if !c.json {
+				w.update(ctx, node, &e)
+			}
+			if err := printEvent(c, &e, w); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	cmd.Flags().Lookup("json").Usage = "Print each event as a line of JSON, in the format of GET /v1/events."
+	return cmd
+}
+
+// watched is what the lines of watch need to know about the node.
+type watched struct {
+	names         peernames.Names
+	hasValidators bool
+	asked         time.Time
+}
+
+// namesLifetime keeps a burst of blocks from causing requests for each.
+const namesLifetime = time.Second
+
+// update asks the node again if an event is about a block. If the node does not answer, the earlier names stay.
+func (w *watched) update(ctx context.Context, node *client.Client, e *client.Event) {
+	isAboutBlock := e.Kind == client.EventBlock || e.Kind == client.EventRevert
+	if !isAboutBlock || time.Since(w.asked) < namesLifetime {
+		return
+	}
+	if status, err := node.Status(client.KeepTrying(ctx, 0, nil)); err == nil {
+		w.names = askNames(ctx, node, status)
+		w.hasValidators = status.Final != nil
+	}
+	w.asked = time.Now()
+}
+
+// printEvent prints an event as a line of text, or in the form of the API.
+func printEvent(c *cli, e *client.Event, w watched) error {
+	var data any
+	var columns []string
+	var shade screen.Colour
+	at, id := time.Now(), ""
+	switch e.Kind {
+	case client.EventBlock:
+		data, id = json.RawMessage(e.Block.Raw()), client.EventID(e.At)
+		at, shade = time.UnixMilli(int64(e.Block.Timestamp)), screen.Green
+		columns = []string{fmt.Sprintf("block %d", e.Block.Height), e.Block.Hash.String(), "by " + minerText(w.names, e.Block.Miner, e.Block.Data)}
+		if e.Block.TxCount > 0 {
+			columns = append(columns, count(e.Block.TxCount, "transaction"))
+		}
+		if names := namesOfEvent(e); len(names) > 0 {
+			if columns = append(columns, "from "+namesText(names)); c.json {
+				if err := printEventJSON(c, "names", "", names); err != nil {
+					return err
+				}
+			}
+		}
+	case client.EventRevert:
+		data, id = json.RawMessage(e.Header.Canonical()), client.EventID(e.At)
+		why := "another branch has more work"
+		if w.hasValidators { // The event does not say whether work or finality has decided.
+			why = "another branch has won"
+		}
+		if e.Header.TxCount > 0 {
+			why += "; " + count(e.Header.TxCount, "transaction") + " returned to the mempool"
+		}
+		shade, columns = screen.Magenta, []string{fmt.Sprintf("reverted block %d", e.Header.Height), e.Header.Hash.String(), why}
+	case client.EventTransaction:
+		tx := e.Transaction
+		data = client.PoolTransaction{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}, Organisation: e.Organisation(tx.From)}
+		columns = []string{"transaction", tx.ID().String(), "from " + printable(senderText(tx.From, e.Organisation(tx.From)))}
+		if tx.To != "" {
+			columns = append(columns, fmt.Sprintf("%d to %s", tx.Amount, tx.To))
+		}
+		if tx.Data != "" {
+			columns = append(columns, printable(shorten(tx.Data, 60)))
+		}
+	case client.EventPeer:
+		data, columns = e.Peer, []string{"peer " + string(e.Peer.State), printable(e.Peer.ID), printable(e.Peer.Agent)}
+	case client.EventFinal:
+		data, shade, columns = e.Final, screen.Cyan, []string{fmt.Sprintf("final block %d", e.Final.Height), e.Final.Hash.String()}
+	}
+	if !c.json {
+		for i, column := range columns {
+			columns[i] = abbrev.Shorten(column)
+		}
+		return c.out.event(screen.Event{At: at, Colour: shade, Columns: columns})
+	}
+	return printEventJSON(c, e.Kind, id, data)
+}
+
+func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
+	return newEncoder(c.out).Encode(c.withCutOff(struct {
+		Event client.EventKind `json:"event"`
+		ID    string           `json:"id,omitempty"`
+		Data  any              `json:"data"`
+	}{kind, id, data}))
+}
