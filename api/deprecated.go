@@ -15,8 +15,8 @@ import (
 // addDeprecatedRoutes adds the routes of release d2e1cd1, and describes the field via that
 // chain.Source adds to its JSON.
 func addDeprecatedRoutes(r *routes, h *handlers) {
-	list := operation("GET /v1/reorganisations", "reorganisations", "Deprecated: use /v1/reorgs")
-	one := operation("GET /v1/reorganisations/{number}", "reorganisation", "Deprecated: use /v1/reorgs/{number}",
+	list := operation(deprecatedRoutes, "GET /v1/reorganisations", "reorganisations", "Deprecated: use /v1/reorgs")
+	one := operation(deprecatedRoutes, "GET /v1/reorganisations/{number}", "reorganisation", "Deprecated: use /v1/reorgs/{number}",
 		independentOfLag, readsPage)
 	list.Deprecated, one.Deprecated = true, true
 	add(r, list, h.reorgs)

@@ -71,7 +71,7 @@ func limitsTable(t *testing.T) string {
 	row("the body for `/v1/explain`, `/v1/blocks` and `/v1/transactions/batch`", "413", "%d MiB", maxBodyBytes>>20)
 	row("the body for `/v1/transactions`", "413", "`max_block_bytes`")
 	row("the body for `/v1/receipts/verify`", "413", "%d bytes", chain.MaxReceiptBytes)
-	row("any other body", "413", "%d KiB", operation("POST /v1/any", "", "").MaxBodyBytes>>10)
+	row("any other body", "413", "%d KiB", operation(submitRoutes, "POST /v1/any", "", "").MaxBodyBytes>>10)
 	row("the depth of a block's JSON", "rule `form`", "8 levels")
 	row("the transactions in a batch", "413", "%d", maxBatchLines)
 

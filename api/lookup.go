@@ -19,7 +19,7 @@ entries of each index, beginning with the newest blocks, and sets complete to fa
 generate a value with a given abbreviation, so never sign, grant or trust on the strength of a match.`
 
 func addLookupRoute(r *routes, h *handlers) {
-	o := operation("GET /v1/lookup", "lookup", "The full hashes and addresses that an abbreviation stands for")
+	o := operation(chainRoutes, "GET /v1/lookup", "lookup", "The full hashes and addresses that an abbreviation stands for")
 	add(r, described(o, lookupDescription), h.lookup)
 }
 

@@ -27,7 +27,7 @@ func TestDocsLoadNothingFromOtherServers(t *testing.T) {
 	for path, kind := range map[string]string{
 		"/docs":          "text/html; charset=utf-8",
 		"/docs/docs.css": "text/css; charset=utf-8",
-		"/docs/docs.js":  "text/javascript; charset=utf-8",
+		"/web/docs.js":   "text/javascript; charset=utf-8",
 	} {
 		resp, body := call(t, "GET", url+path)
 		if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != kind || len(body) == 0 {
@@ -41,7 +41,7 @@ func TestDocsLoadNothingFromOtherServers(t *testing.T) {
 			t.Errorf("%s has a foreign address", path)
 		}
 		for _, m := range local.FindAllSubmatch(body, -1) {
-			if resp, _ := call(t, "GET", url+"/"+string(m[1])); resp.StatusCode != http.StatusOK {
+			if resp, _ := call(t, "GET", url+"/"+strings.TrimPrefix(string(m[1]), "./")); resp.StatusCode != http.StatusOK {
 				t.Errorf("%s requests %s: %s", path, m[1], resp.Status)
 			}
 		}
@@ -53,12 +53,15 @@ type openAPIDocument struct {
 	Info    struct{ Title, Version string }
 	Paths   map[string]map[string]openAPIOperation
 
+	Groups []describedGroup `json:"x-groups"`
+
 	Components struct{ Schemas map[string]map[string]any }
 }
 
 type openAPIOperation struct {
 	OperationID string
 	Summary     string
+	Tags        []string
 	Responses   map[string]struct {
 		Content map[string]struct{ Schema map[string]any }
 	}
@@ -86,6 +89,32 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
 		t.Errorf("want %v\ngot %v", want, got)
+	}
+}
+
+// TestEveryRouteHasOneGroupAndNoTag protects generated clients, whose classes are named after tags.
+func TestEveryRouteHasOneGroupAndNoTag(t *testing.T) {
+	url, _ := serve(t, newNode(t))
+	d, _ := describe(t, url)
+	var grouped, all []string
+	for _, group := range d.Groups {
+		if group.Title == "" || len(group.Operations) == 0 {
+			t.Errorf("want a group with a title and operations, got %+v", group)
+		}
+		grouped = append(grouped, group.Operations...)
+	}
+	for path, methods := range d.Paths {
+		for method, op := range methods {
+			all = append(all, op.OperationID)
+			if len(op.Tags) > 0 {
+				t.Errorf("%s %s has the tags %q", method, path, op.Tags)
+			}
+		}
+	}
+	slices.Sort(grouped)
+	slices.Sort(all)
+	if !slices.Equal(grouped, all) {
+		t.Errorf("the groups have %v, want %v", grouped, all)
 	}
 }
 

@@ -17,11 +17,11 @@ import (
 )
 
 func addOrganisationRoutes(r *routes, h *handlers) {
-	add(r, operation("GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them",
+	add(r, operation(accountRoutes, "GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them",
 		independentOfLag, readsNoBlocks), h.organisations)
-	add(r, operation("GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
+	add(r, operation(accountRoutes, "GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
 		readsNoBlocks), h.writers)
-	add(r, operation("GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
+	add(r, operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
 }
 
 // organisationRegister returns the register at the tip of a chain with organisations.

@@ -15,11 +15,11 @@ const (
 )
 
 func addTokenRoutes(r *routes, admin adminHandlers) {
-	add(r, operation("GET "+tokensPath, "tokens", "Reading tokens, the oldest first", independentOfChain), admin.tokens)
-	add(r, operation("POST "+tokensPath, "addToken", "Make a reading token", independentOfChain), admin.addToken)
-	add(r, operation("DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams",
+	add(r, operation(tokenRoutes, "GET "+tokensPath, "tokens", "Reading tokens, the oldest first", independentOfChain), admin.tokens)
+	add(r, operation(tokenRoutes, "POST "+tokensPath, "addToken", "Make a reading token", independentOfChain), admin.addToken)
+	add(r, operation(tokenRoutes, "DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams",
 		independentOfChain), admin.revokeToken)
-	add(r, operation("POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one",
+	add(r, operation(tokenRoutes, "POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one",
 		independentOfChain), admin.signIn)
 }
 

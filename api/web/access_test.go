@@ -95,9 +95,25 @@ func TestEveryViewIsAccessible(t *testing.T) {
 					t.Errorf("%s, %d wide, %s: %s", hash, size[0], scheme, wrong)
 				}
 			}
+			b.checkAPIPage(n)
 		}
 	}
 	b.checkPage(n.url)
+}
+
+// checkAPIPage follows a link to one route of the page /docs.
+func (b *tab) checkAPIPage(n *liveNode) {
+	b.t.Helper()
+	b.do(chromedp.Navigate(n.url + "/docs#receipt"))
+	b.awaitText("#first", "curl '"+n.url+"/v1/status'")
+	b.awaitText("#check-the-node summary", "Status of the node")
+	b.awaitText("#receipt[open]", "final (query)")
+	if strings.Contains(eval[string](b, `document.body.innerText`), "Lp2p-Cut-Off") {
+		b.t.Error("the paragraph on headers is not folded away")
+	}
+	for _, wrong := range eval[[]string](b, audit) {
+		b.t.Errorf("/docs: %s", wrong)
+	}
 }
 
 // branch adds blocks on a state, as if they came from another node.

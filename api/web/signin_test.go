@@ -49,6 +49,8 @@ func TestLinkSignsAClerkInUntilTheTokenIsRevoked(t *testing.T) {
 			b.awaitText(".said", "block 1")
 			b.do(chromedp.Navigate(base + "docs"))
 			b.awaitText("#routes", "/v1/status")
+			b.awaitText("#first", `curl -H "Authorization: Bearer $LP2P_TOKEN" '`+base+`v1/status'`)
+			b.awaitText("#first pre", `"chain_id": "class-of-26"`)
 			b.open(base)
 			b.awaitText("#chain", "class-of-26")
 			if _, err := token.SetOf(n).Revoke("anna"); err != nil {

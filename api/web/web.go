@@ -77,7 +77,6 @@ func loadFiles(sources fs.FS) map[string]*file {
 		"/web/icon.svg":  load("page/icon.svg"),
 		"/docs":          load("docs/index.html"),
 		"/docs/docs.css": load("docs/docs.css"),
-		"/docs/docs.js":  load("docs/docs.js"),
 	}
 	modules, _ := fs.Glob(sources, "page/*.js") // the pattern is valid
 	for _, name := range modules {

@@ -148,7 +148,7 @@ func TestOfflineVerifierIsOneFile(t *testing.T) {
 }
 
 func TestEveryModuleIsUsed(t *testing.T) {
-	used := map[string]bool{"main.js": true, "offline.js": true, "offlineproof.js": true, "start.js": true, "lp2pnode.js": true}
+	used := map[string]bool{"main.js": true, "docs.js": true, "offline.js": true, "offlineproof.js": true, "start.js": true, "lp2pnode.js": true}
 	imports := regexp.MustCompile(`(?:from |(?:await .*?|\), )import\()"\./([a-z0-9]+\.js)"`)
 	var names []string
 	err := fs.WalkDir(os.DirFS("page"), ".", func(path string, _ fs.DirEntry, err error) error {
