@@ -28,7 +28,7 @@ type Action struct {
 // actions are everything that a lab can do.
 var actions = []Action{
 	{"split", "Split the network", "Each half goes on alone. The chain forks.", false, (*Lab).split},
-	{"join", "Join it again", "The branch with the most work wins. If both have the same, the next block decides.", false, (*Lab).join},
+	{"join", "Join it again", "The branch with the most work wins, unless validators have voted for the other one. If both have the same work, the next block decides.", false, (*Lab).join},
 	{"add", "Add a miner", "The new node fetches the chain, and then mines.", false, (*Lab).add},
 	{"slow", "Slow a link", "The blocks of this node arrive late, so they lose more often. Press again to end it.", true, (*Lab).slowLink},
 	{"spend", "Spend twice", "The same coins go to two people. Only one payment can stay.", false, (*Lab).spend},
@@ -190,6 +190,7 @@ func awaitSameTip(ctx context.Context, online []*host) error {
 func (l *Lab) explainReorg(since time.Time) string {
 	var losers []*host
 	var lost, won, fork uint64
+	why := "has more work"
 	for _, h := range l.online() {
 		found, err := h.ledger().Store().Reorgs(nil, 1)
 		if err != nil || len(found) == 0 || found[0].At.Before(since.Truncate(time.Millisecond)) {
@@ -198,13 +199,16 @@ func (l *Lab) explainReorg(since time.Time) string {
 		r := found[0]
 		losers, fork = append(losers, h), r.Fork.Height
 		lost, won = max(lost, r.Old.Height-fork), max(won, r.New.Height-fork)
+		if r.Source.Origin == chain.FromFinality || h.workUpTo(r.New).Cmp(h.workUpTo(r.Old)) <= 0 {
+			why = "the validators have voted for, which counts more than work"
+		}
 	}
 	if len(losers) == 0 {
 		return "No block was reverted."
 	}
-	return fmt.Sprintf("%s dropped %s after block %d and took over %d from the others, whose branch has more work. "+
+	return fmt.Sprintf("%s dropped %s after block %d and took over %d from the others, whose branch %s. "+
 		"If a dropped block had a transaction that the new branch lacks, that transaction returns to the mempool.",
-		list(losers), blocks(lost), fork, won)
+		list(losers), blocks(lost), fork, won, why)
 }
 
 func (l *Lab) add(ctx context.Context, _ *host) (string, error) {

@@ -106,6 +106,12 @@ func (h *host) has(block chain.Cursor) bool {
 	return on
 }
 
+// workUpTo returns the work of the chain that ends in one of the node's blocks.
+func (h *host) workUpTo(block chain.Cursor) chain.Work {
+	info, _ := h.ledger().Store().BlockInfo(block.Hash) // a disk in memory does not fail
+	return info.Work
+}
+
 // New prepares the nodes of a lab. Open starts them.
 func New(cfg Config) (*Lab, error) {
 	if cfg.Nodes < 2 || cfg.Nodes > MaxNodes {

@@ -80,6 +80,22 @@ func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
 	})
 }
 
+func TestJoinCreditsTheValidatorsIfTheHeavierBranchLoses(t *testing.T) {
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		quorum, alone := l.online()[:3], l.online()[3]
+		l.partition(alone)
+		setPower([]*host{alone}, 8*hashPower)
+		until(t, "a final block that the last node lacks", func() bool {
+			final := quorum[0].ledger().Final()
+			return final.Height > 0 && !alone.has(final.Cursor)
+		})
+		setPower(quorum, 0)
+		until(t, "a heavier branch", func() bool { return leads(alone, quorum) })
+		setPower([]*host{alone}, 0)
+		requireWords(t, do(t, l, "join", ""), "dmitri dropped", "whose branch the validators have voted for")
+	})
+}
+
 func TestMajorityRewritesOnlyAChainWithoutValidators(t *testing.T) {
 	withLab(t, Config{Nodes: 4}, func(t *testing.T, l *Lab) {
 		requireWords(t, do(t, l, "cheat", ""), "The fraud worked.")
