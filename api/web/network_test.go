@@ -227,6 +227,14 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 	b.awaitText(".agreement", "4 nodes follow the same chain.")
 	eval[bool](b, `(new MutationObserver(() => { window.flew ||= document.querySelector(".flying") !== null; }).observe(document.querySelector(".stage"), { childList: true }), true)`)
 	b.await(`window.flew`)
+	if !eval[bool](b, `getComputedStyle(document.querySelector(".group li")).zIndex > 0`) {
+		t.Error("a flying block covers the names")
+	}
+	b.await(`/^(ann|ben|chloe|dmitri)$/.test(document.querySelector(".blocks .tip .miner").innerText)`)
+	const top = `document.querySelector(".controls").getBoundingClientRect().top + scrollY`
+	buttonsAt := eval[float64](b, top)
+	// Whether the lab's first node has a warning or a reorg depends on luck, so the test fills a banner itself.
+	eval[string](b, `document.querySelector("#notice").textContent = "1 block reverted"`)
 	b.prefer("reduced-motion", "reduce") // the audit must not see a block on its way
 	press := func(action, outcome string) {
 		t.Helper()
@@ -234,6 +242,9 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 		b.do(chromedp.Focus(chromedp.CSS("#do-"+action)), chromedp.KeyEvent(kb.Enter))
 		b.awaitText("#watch.outcome", outcome)
 		b.awaitText(".events li:first-child", outcome)
+		if at := eval[float64](b, top); at != buttonsAt {
+			t.Errorf("after %s, the buttons have moved from %.0f to %.0f", action, buttonsAt, at)
+		}
 	}
 	press("forge", "It reached ann, ben, chloe and dmitri, where the topic’s validator dropped it")
 	b.awaitText("main", "dmitri (dropped the forgery)")

@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -11,18 +12,47 @@ func TestPeersViewNamesTheInvalidBlockOfAPeerThatHasLeft(t *testing.T) {
 	nodes := cluster(t, params(), "lp2pnode/1.0 honest", "lp2pnode/1.0 forger")
 	honest := nodes[0]
 	forger := nodes[1]
-	tip := honest.mine(1, "", 1)
-	follow(tip, nodes...)
+	tip := b.checkMinerNames(honest, forger)
 	forger.until("the mesh", func() bool { return len(forger.Network().Mesh()) == 1 && len(honest.Network().Handshaked()) == 1 })
 	header := tip.Header
 	_, header.Miner = keyOf(2)
 	if err := forger.Network().PublishBlock(t.Context(), chain.NewBlock(header, nil)); err != nil {
 		t.Fatal(err)
 	}
-	b.open(honest.url + "/#/peers")
+	b.view("#/peers")
 	b.awaitText(`[aria-label="Connected peers"]`, "penalized: bad block")
 	b.save("peers-penalized")
 	forger.stop()
 	b.awaitText(`[aria-label="Disconnected and refused peers"]`, "rule hash")
 	b.save("peers-forger")
+}
+
+// checkMinerNames lets the peer "forger" mine a block whose text is the name of the page's node, and a stranger one whose
+// text is the name of that peer. It returns the tip.
+func (b *tab) checkMinerNames(n, peer *liveNode) *chain.Block {
+	b.t.Helper()
+	template, _, err := peer.Ledger().Template(chain.Address(peer.ID()), "honest")
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	known := peer.seal(template.Header, nil)
+	if err := peer.SubmitBlock(b.t.Context(), known); err != nil {
+		b.t.Fatal(err)
+	}
+	foreign := peer.mine(4, "forger", 1)
+	follow(foreign, n)
+	stranger := "…" + string(foreign.Miner[len(foreign.Miner)-8:])
+
+	b.open(n.url + "/")
+	b.awaitText(fmt.Sprintf(`.blocks a[href$="%s"]`, known.Hash), "1\nforger\nempty")
+	b.awaitText(fmt.Sprintf(`.blocks a[href$="%s"]`, foreign.Hash), "2\n"+stranger+"\n“forger”\nempty")
+	b.view("#/forks")
+	b.awaitText(fmt.Sprintf(`[data-hash="%s"]`, known.Hash), "by forger,")
+	b.awaitText(fmt.Sprintf(`[data-hash="%s"]`, foreign.Hash), "by "+stranger+" “forger”,")
+	b.view("#/chain")
+	b.awaitText(fmt.Sprintf(`[data-key="%s"] [data-label="Miner"]`, known.Hash), "forger")
+	b.awaitText(fmt.Sprintf(`[data-key="%s"] [data-label="Miner"]`, foreign.Hash), stranger)
+	b.view("#/block/1")
+	b.awaitText(`.fields a[href^="#/account/"]`, "forger")
+	return foreign
 }

@@ -10,7 +10,10 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
- *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean}} Status
+ *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean,
+ *   blocks_topic?: TopicCounts}} Status
+ * @typedef {{accept: number, reject: number, last_rejection?: {rule: string, peer: string, agent?: string, at: string}}}
+ *   TopicCounts
  * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string,
  *   validator?: string, power?: number, administrator?: string, voters: string[], fix?: string}} Vote
  *   one with decided_at has passed in a block that is not final yet
@@ -32,7 +35,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   transactions?: RevertedTransaction[]}} Reorg
  * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
  *   direction?: string, transport?: string, agent?: string, height: number, tip?: string, work?: string,
- *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string,
+ *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string,
  *   events?: {event: string, reason: string, detail?: string, at: string, times: number}[]}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,

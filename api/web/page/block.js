@@ -8,13 +8,14 @@ import { mayArrive, STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { readHash, trimValue } from "./input.js";
 import { leafHash, merkleRoot, TreeBuilder } from "./merkle.js";
+import { minerName, nodeNames, watchNodes } from "./names.js";
 import { orderOf } from "./orders.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import { senderLink, sendersOf, stolenTag, transactionTable, txSummary } from "./senders.js";
 import { ifMined, traits } from "./traits.js";
 import {
-  accountLink, blockLink, copyable, errorMessage, fact, glyph, hasReceipt, historyLink, pagedList, notA, saveAs,
-  section, txLink, zoned,
+  accountLink, blockLink, copyable, errorMessage, fact, glyph, hasReceipt, historyLink, minerLink, pagedList, notA,
+  saveAs, section, txLink, zoned,
 } from "./ui.js";
 
 /** @typedef {import("./api.js").Account} Account */
@@ -86,9 +87,9 @@ async function findings(block, text, signal) {
  * The fields of the header, with explanations.
  * @param {Block} b
  * @param {string} seal
- * @param {string} me
+ * @param {HTMLElement} miner
  */
-function headerFacts(b, seal, me) {
+function headerFacts(b, seal, miner) {
   const maker = ifMined("miner", "producer");
   return h("dl", { class: "fields" },
     fact("height", count(b.height), "The number of blocks before this one."),
@@ -108,7 +109,7 @@ function headerFacts(b, seal, me) {
       "The average number of hashes needed to find the block. "
         + `The hash must be at most ${targetOf(b.difficulty).toString(16).padStart(64, "0").slice(0, 20)}…`),
     !traits.byTurns && fact("nonce", count(b.nonce), "The miner changed this number until the hash was small enough."),
-    fact(maker, accountLink(b.miner, me),
+    fact(maker, miner,
       traits.organisations ? "The account that made the block." : "The account that gets the reward and the fees."),
     b.signature !== undefined && fact("signature", copyable(b.signature),
       "The producer’s signature over the hash. On this chain, validators take turns to produce blocks."),
@@ -138,6 +139,11 @@ export async function showBlock(app, main, args, signal) {
   const me = live.status?.miner || "";
   const status = h("p", { class: "lead" });
   const next = h("span", {});
+  const miner = h("span", {});
+  const drawMiner = (/** @type {import("./names.js").NamedNode[]} */ nodes) => { // the field data has the block's text
+    update(miner, minerLink(block.miner, minerName({ miner: block.miner }, nodeNames(nodes)), me));
+  };
+  drawMiner([]);
   const list = h("div", {});
   // The checks of a full block take a moment, so they begin after the view is drawn.
   const shown = new Promise((done) => {
@@ -155,7 +161,7 @@ export async function showBlock(app, main, args, signal) {
       next),
     checks(shown.then(() => findings(block, text, signal))),
     section("Header", "Everything in the block except its transactions. The hash is computed from it.",
-      headerFacts(block, toHex(await sealOf(block)), me)),
+      headerFacts(block, toHex(await sealOf(block)), miner)),
     section(plural(block.tx_count, "transaction"),
       block.tx_count === 0 ? ifMined("An empty block also adds work to the chain.", "") : "In the order in which they were applied.",
       list),
@@ -185,10 +191,10 @@ export async function showBlock(app, main, args, signal) {
         ? " It is final: no node reverts it."
         : " The validators have not made it final yet.";
     setText(status, best ? `On the best chain, ${plural(depth, "block")} below the tip.${state}`
-      : "On a side branch. The best chain has another block of this height.");
+      : `On a side branch. The best chain has ${headers.length > 0 ? "another" : "no"} block of this height.`);
     update(next, best && headers[1] && h("a", { class: "button", href: "#/block/" + headers[1].hash }, "Next block"));
   };
-  await drawStatus();
+  await Promise.all([drawStatus(), watchNodes(live, signal, drawMiner)]);
   live.on("status", () => { drawStatus().catch(() => {}); }, signal);
 }
 

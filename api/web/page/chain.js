@@ -3,9 +3,9 @@
 import { get } from "./api.js";
 import { fill, h, refresher, update, whileUnused } from "./dom.js";
 import { ago, count, plural, rough } from "./format.js";
+import { minerName, nodeNames, watchNodes } from "./names.js";
 import { ifMined, traits } from "./traits.js";
-import { accountLink, blockLink, finalTag, moment } from "./ui.js";
-import { nameOf } from "./validators.js";
+import { blockLink, finalTag, minerLink, moment } from "./ui.js";
 
 const ROWS = 25;
 
@@ -69,10 +69,11 @@ export async function show(app, main, args, signal) {
   /** @type {Header[]} */
   let page = [];
   let tip = 0;
+  let names = nodeNames([]);
   const draw = () => {
     const top = page.length > 0 ? page[page.length - 1].height : 0;
     const low = page.length > 0 ? page[0].height : 0;
-    update(rows, stepsOf(page, paired).reverse().map((step) => stepRow(step, live)));
+    update(rows, stepsOf(page, paired).reverse().map((step) => stepRow(step, live.status, names)));
     const pageLink = (/** @type {string} */ text, /** @type {number | null} */ to, /** @type {boolean} */ on) =>
       on
         ? h("a", { href: to === null ? "#/chain" : "#/chain/" + to, class: "button" }, text)
@@ -94,7 +95,10 @@ export async function show(app, main, args, signal) {
       from === null && page.length > 0 ? page[page.length - 1].height : 0);
     show(draw);
   };
-  await load();
+  await Promise.all([load(), watchNodes(live, signal, (nodes) => {
+    names = nodeNames(nodes);
+    show(draw);
+  })]);
   const refresh = refresher(ifMined(250, 1000), signal, async () => from === null ? load() : show(draw));
   live.on("block", (b) => { tip = Math.max(tip, b.height); }, signal);
   for (const kind of ["block", "revert", "final"]) live.on(kind, refresh, signal);
@@ -102,11 +106,12 @@ export async function show(app, main, args, signal) {
 
 /**
  * Returns the row of a block, or of a pair.
- * @param {Header[]} step @param {import("./live.js").Live} live
+ * @param {Header[]} step @param {import("./api.js").Status | null} status @param {import("./names.js").Names} names
  */
-function stepRow([b, second], { status, validators }) {
+function stepRow([b, second], status, names) {
   const link = (/** @type {Header} */ { hash, height }) => h("a", { href: "#/block/" + hash, class: "number" }, count(height));
-  const producer = traits.byTurns && validators?.validators.find((v) => v.address === b.miner && (v.organisation || v.name));
+  // A mined chain has a column for the text.
+  const miner = minerName(traits.byTurns ? b : { miner: b.miner }, names);
   return h("tr", { "data-key": b.hash },
     h("td", { "data-label": "Height" }, link(b), second && ["–", link(second)], finalTag(b.height, status)),
     h("td", { "data-label": "Hash" }, blockLink(b.hash)),
@@ -114,7 +119,6 @@ function stepRow([b, second], { status, validators }) {
     h("td", { "data-label": "Transactions" },
       b.tx_count === 0 ? h("span", { class: "quiet" }, "none") : plural(b.tx_count, "transaction")),
     !traits.byTurns && h("td", { "data-label": "Difficulty" }, rough(b.difficulty)),
-    h("td", { "data-label": ifMined("Miner", "Producer") },
-      producer ? h("a", { href: "#/account/" + b.miner }, nameOf(producer)) : accountLink(b.miner, status?.miner)),
+    h("td", { "data-label": ifMined("Miner", "Producer") }, minerLink(b.miner, miner, status?.miner)),
     !traits.byTurns && h("td", { "data-label": "Note", class: "note" }, b.data));
 }

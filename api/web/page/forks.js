@@ -4,13 +4,15 @@
 import { get } from "./api.js";
 import { fill, h, s, setText, throttled, update } from "./dom.js";
 import { clock, count, duration, origin, plural, rough } from "./format.js";
+import { minerName, nodeLabel, nodeNames, watchNodes } from "./names.js";
 import { describe, transactionMove, transactionSummary } from "./reorg.js";
-import { branches, layOut, seenBy } from "./tree.js";
+import { branches, followedTip, layOut, seenBy } from "./tree.js";
 import { ifMined, traits } from "./traits.js";
 import { blockLink, finalTag, section, txLink } from "./ui.js";
 
 /** @typedef {import("./api.js").BlockInfo} BlockInfo */
 /** @typedef {import("./api.js").Reorg} Reorg */
+/** @typedef {import("./names.js").Names} Names */
 
 const DEPTH = 30;
 const LANE = 22;
@@ -33,7 +35,8 @@ export async function show(app, main, args, signal) {
     h("h1", { tabindex: "-1" }, "Forks"),
     h("p", { class: "about" },
       ifMined("Two miners can find a block at the same time", "A validator can miss the block before its turn")
-        + `, which gives two branches. Every node follows the branch with the most ${ifMined("work", "blocks")}, `
+        + `, which gives two branches. Every node follows the branch with the most ${ifMined("work", "blocks")}`
+        + (live.status?.final ? " among those that contain the last final block, " : ", ")
         + "and the transactions of the other one return to the mempool. "
         + "This page shows all blocks that this node has received, including those of side branches."),
     h("div", { class: "forkgrid" },
@@ -50,29 +53,33 @@ export async function show(app, main, args, signal) {
   let times = [];
   let pinned = false; // the slider is not at its end
   let drawn = "";
+  let names = nodeNames([]);
+  /** @type {Reorg[]} */
+  let latestReorgs = [];
 
   const draw = () => {
     const at = pinned ? times[Number(slider.value)] : Infinity;
     const then = seenBy(blocks, at);
-    const now = pinned
-      ? undefined
-      : (blocks.filter((b) => b.best).sort((a, b) => b.height - a.height)[0] || { hash: undefined }).hash;
-    const rows = layOut(then, now);
+    const isWorkDecisive = pinned && !live.status?.final;
+    const now = isWorkDecisive ? undefined : followedTip(blocks, latestReorgs, at)?.hash;
+    const listsTip = to === null || to >= (live.status?.height ?? 0);
+    const rows = layOut(then, now).map((r) => ({ ...r, tip: r.tip && listsTip }));
+    const ends = branches(then, now);
     setText(when, pinned ? clock(at) : "now");
     slider.setAttribute("aria-valuetext", pinned ? `${clock(at)}, ${plural(then.length, "block")}` : "now");
     const key = rows.map((r) => r.block.hash + r.lane + r.best).join()
       + (live.status?.final ? live.status.final.height : "");
     update(branchList,
-      branches(then, now).map((b) =>
+      ends.map((b) =>
         h("li", { class: b.best ? "best" : "side" },
           blockLink(b.tip.hash, count(b.tip.height)),
           traits.byTurns ? h("span", {}, b.best ? " is the best chain" : " is a side branch") : h("span", {},
             " work ",
             h("b", {}, rough(Number(b.tip.work))),
-            b.best ? ", the most: this is the best chain" : `, ${rough(Number(b.behind))} hashes behind`))));
+            standing(b, ends, to !== null)))));
     if (key === drawn) return;
     drawn = key;
-    update(list, rows.map((r) => blockItem(r, live.status)));
+    update(list, rows.map((r) => blockItem(r, live.status, names)));
     drawLines(drawing, list, rows);
   };
   const redraw = () => {
@@ -98,8 +105,12 @@ export async function show(app, main, args, signal) {
   };
   slider.addEventListener("input", () => { slider.dataset.at = String(times[Number(slider.value)]); });
 
-  const drawReorgs = reorgList(reorgs, signal);
-  await load();
+  const listReorgs = reorgList(reorgs, (id) => nodeLabel(id, names), signal);
+  const drawReorgs = async () => { latestReorgs = await listReorgs(); };
+  await Promise.all([load(), watchNodes(live, signal, (nodes) => {
+    names = nodeNames(nodes);
+    redraw();
+  })]);
   await drawReorgs();
   const reload = throttled(ifMined(400, 1000), () => { if (!signal.aborted) load().catch(() => {}); });
   live.on("block", reload, signal);
@@ -113,6 +124,19 @@ export async function show(app, main, args, signal) {
     window.clearInterval(timer);
     watch.disconnect();
   });
+}
+
+/**
+ * Returns the words that follow the work of a branch. A side branch can have more work only where validators have decided.
+ * @param {{best: boolean, behind: bigint}} branch @param {{behind: bigint}[]} all
+ * @param {boolean} isCut whether the branches may go on above the listed heights, so that their work cannot be compared
+ */
+export function standing({ best, behind }, all, isCut) {
+  if (isCut) return best ? ", on the best chain" : ", on a side branch";
+  if (best && all.some((other) => other.behind < 0n)) return ": the validators’ votes make this the best chain";
+  if (best) return ", the most: this is the best chain";
+  if (behind < 0n) return `, ${rough(Number(-behind))} hashes more, but votes count more than work`;
+  return `, ${rough(Number(behind))} hashes behind`;
 }
 
 /**
@@ -148,9 +172,10 @@ function drawLines(drawing, list, rows) {
 
 /**
  * Returns a block of the list.
- * @param {import("./tree.js").Row} r @param {import("./api.js").Status | null} status
+ * @param {import("./tree.js").Row} r @param {import("./api.js").Status | null} status @param {Names} names
  */
-function blockItem(r, status) {
+function blockItem(r, status, names) {
+  const miner = minerName(r.block, names).join(" ");
   return h("li", { "data-key": r.block.hash, class: r.best ? "best" : "side", "data-hash": r.block.hash },
     h("span", { class: "what" },
       blockLink(r.block.hash, h("b", {}, count(r.block.height))),
@@ -159,16 +184,16 @@ function blockItem(r, status) {
       !r.best && h("span", { class: "tag side" }, "side branch"),
       r.block.tx_count > 0 && h("span", { class: "quiet" }, plural(r.block.tx_count, "tx", "txs"))),
     h("span", { class: "who" },
-      [clock(r.block.seen).slice(11), (r.block.data || "").slice(0, 32), origin(r.block.source)]
+      [clock(r.block.seen).slice(11), miner && "by " + miner, origin(r.block.source, (id) => nodeLabel(id, names))]
         .filter((x) => x)
         .join(", ")));
 }
 
 /**
- * Returns a function that draws the latest reorgs into an element.
- * @param {HTMLElement} reorgs @param {AbortSignal} signal
+ * Returns a function that draws the latest reorgs into an element, and returns them.
+ * @param {HTMLElement} reorgs @param {(id: string) => string} label names a peer @param {AbortSignal} signal
  */
-function reorgList(reorgs, signal) {
+function reorgList(reorgs, label, signal) {
   /** @type {Map<number, HTMLElement>} those that are shown, which may be open */
   const shownReorgs = new Map();
   return async () => {
@@ -177,23 +202,36 @@ function reorgList(reorgs, signal) {
     if (all.length === 0) {
       fill(reorgs,
         h("p", { class: "quiet" }, `None yet. They are rare if blocks spread much faster than ${ifMined("miners find", "validators make")} them.`));
-      return;
+      return all;
     }
     for (const [i, r] of all.entries()) {
-      if (!shownReorgs.has(r.number)) shownReorgs.set(r.number, await reorgDetails(r, i === 0, signal));
+      if (!shownReorgs.has(r.number)) shownReorgs.set(r.number, await reorgDetails(r, i === 0, label, signal));
     }
     const wanted = all.map((r) => /** @type {HTMLElement} */ (shownReorgs.get(r.number)));
     if (wanted.some((e, i) => e !== reorgs.children[i])) fill(reorgs, wanted);
+    return all;
   };
+}
+
+/**
+ * Returns links to the blocks of a branch. The node lists only the last ones of a long branch.
+ * @param {import("./api.js").Branch} branch
+ */
+function branchLinks({ length, blocks = [] }) {
+  return [
+    length > blocks.length && h("span", { class: "quiet" }, `${plural(length - blocks.length, "earlier block")}, then`),
+    ...blocks.map((b) => blockLink(b.hash, count(b.height))),
+  ];
 }
 
 /**
  * Returns one reorg. Its details are fetched when they are opened.
  * @param {Reorg} r
  * @param {boolean} open
+ * @param {(id: string) => string} label names a peer
  * @param {AbortSignal} signal
  */
-async function reorgDetails(r, open, signal) {
+async function reorgDetails(r, open, label, signal) {
   const body = h("div", {});
   const more = async () => {
     if (body.childElementCount > 0) return;
@@ -203,9 +241,9 @@ async function reorgDetails(r, open, signal) {
     fill(body,
       h("p", {}, h("a", { href: `#/forks/${full.new.tip.height}` }, "Show these blocks in the tree")),
       h("h4", {}, "Reverted blocks"),
-      h("p", { class: "run side" }, (full.old.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
+      h("p", { class: "run side" }, branchLinks(full.old)),
       h("h4", {}, "New blocks"),
-      h("p", { class: "run best" }, (full.new.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
+      h("p", { class: "run best" }, branchLinks(full.new)),
       h("p", {}, transactionSummary(list)),
       list.length > 0 && h("ul", { class: "moved" },
         list.slice(0, 50).map((m) => h("li", {}, txLink(m.id), " ", transactionMove(m)))),
@@ -213,7 +251,7 @@ async function reorgDetails(r, open, signal) {
   };
   const details = h("details", { class: "reorg", open, toggle: () => { more().catch(() => {}); } },
     h("summary", {}, `${clock(r.at)}: ${plural(r.old.length, "block")} reverted, ${count(r.new.length)} added`),
-    describe(r).map((t) => h("p", {}, t)), body);
+    describe(r, label).map((t) => h("p", {}, t)), body);
   if (open) await more();
   return details;
 }

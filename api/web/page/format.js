@@ -204,10 +204,10 @@ export function settled(at) {
 
 /**
  * Describes how a block or transaction reached this node.
- * @param {{origin: string, peer?: string}} source
+ * @param {{origin: string, peer?: string}} source @param {(id: string) => string} [label] names the peer
  */
-export function origin(source) {
-  const from = source.peer ? ` from peer ${short(source.peer)}` : "";
+export function origin(source, label = short) {
+  const from = source.peer ? ` from peer ${label(source.peer)}` : "";
   switch (source.origin) {
     case "miner": return ifMined("mined", "produced") + " by this node";
     case "api": return "submitted to this node’s API";

@@ -58,6 +58,7 @@ export async function show(_app, main, _args, signal) {
     }
     map.draw({
       blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool,
+      names: new Map(lab.nodes.map((n) => [n.id, [n.name]])), // the lab gives each node a name of its own
       members: lab.nodes
         .filter((n) => !n.stopped)
         .map((n) => ({

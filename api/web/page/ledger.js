@@ -9,10 +9,12 @@ import { hasOverdueBlock, isOverdue } from "./history.js";
 import { impactOf } from "./impact.js";
 import { howToJoin } from "./join.js";
 import { memberNames, membersOf, memberTable } from "./members.js";
+import { watchNodes } from "./names.js";
 import { nodeBalance } from "./nodecoins.js";
 import { MINUTE_MS, perMinute } from "./pace.js";
 import { describeMargin, quorumBar } from "./quorum.js";
 import { organisationLink } from "./senders.js";
+import { topicSummary } from "./topic.js";
 import { traits } from "./traits.js";
 import { accountLink, copyable, fact, table } from "./ui.js";
 import { statesOf } from "./validators.js";
@@ -185,6 +187,7 @@ export async function show({ live }, main, _args, signal) {
   const validators = validatorSummary();
   const members = h("div", {});
   const facts = h("dl", { class: "facts" });
+  const topic = h("p", { id: "topic" });
   const join = h("div", {});
   const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
   fill(main,
@@ -199,16 +202,19 @@ export async function show({ live }, main, _args, signal) {
       h("section", { class: "card", id: "members" },
         h("header", {}, h("h2", {}, "Members"), h("a", { href: "#/peers" }, "Details")), members),
       latestRecords(live, signal)),
-    facts, join);
+    facts, topic, join);
 
   /** @type {import("./api.js").Organisations | null} */
   let register = null;
+  /** @type {import("./names.js").NamedNode[]} */
+  let nodes = [];
   const draw = () => {
     const { status } = live;
     if (!status) return;
     validators.draw(live.validators, status);
     update(members, memberTable(membersOf(statesOf(live.validators, status), register)));
     update(facts, ledgerFacts(status));
+    setText(topic, topicSummary(status, nodes, nodeTime()));
     update(join, howToJoin(live));
   };
   const drawRate = async () => setText(rate, await loadRate(live, signal).then(count, () => "–")); // the next status tries again
@@ -219,7 +225,7 @@ export async function show({ live }, main, _args, signal) {
   });
 
   refreshAccounts();
-  await live.loadHeads();
+  await Promise.all([live.loadHeads(), watchNodes(live, signal, (known) => { nodes = known; })]);
   draw();
   live.on("status", draw, signal);
   live.on("status", refresher(REFRESH_MS, signal, drawRate), signal);

@@ -1,14 +1,16 @@
 // The view Network of a mined chain: the latest blocks, who follows them, and the state of this node.
 
-import { get } from "./api.js";
+import { get, nodeTime } from "./api.js";
 import { chart, TIME_STEPS } from "./chart.js";
 import { fill, h, refresher, setText, throttled, update } from "./dom.js";
 import { ago, count, duration, nodeName, plural, rough, short } from "./format.js";
 import { howToJoin } from "./join.js";
+import { knownNodes, nodeLabel, nodeNames } from "./names.js";
 import { nodeBalance } from "./nodecoins.js";
 import { nodeMap } from "./nodemap.js";
 import { activeGaps } from "./pace.js";
 import { recentTransactions } from "./recent.js";
+import { topicSummary } from "./topic.js";
 import { traits } from "./traits.js";
 import { fact, glyph } from "./ui.js";
 
@@ -23,7 +25,7 @@ export function activity(status, rate) {
   if (!status.synced) {
     if (status.sync_waiting) return `Waiting for a longer chain: ${status.sync_waiting}.`;
     const left = Math.max(0, (status.sync_target || 0) - status.height);
-    if (left === 0) return "Asking the peers which chain has the most work.";
+    if (left === 0) return "Asking the peers which chain is the best.";
     const wait = rate > 0 ? `, about ${duration(left / rate * 1000)} to go` : "";
     return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
       + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
@@ -74,6 +76,7 @@ export async function show(app, main, _args, signal) {
   const bar = /** @type {HTMLElement} */ (h("div", { class: "bar" }, h("span", {})));
   const map = nodeMap();
   const facts = h("dl", { class: "facts" });
+  const topic = h("p", { id: "topic" });
   const plots = h("div", { class: "plots" });
   const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
   const recent = recentTransactions(live, signal);
@@ -89,7 +92,7 @@ export async function show(app, main, _args, signal) {
           "Transactions are grouped in blocks. "
             + `The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`)),
       balance?.element),
-    map.element, recent.element, facts, plots,
+    map.element, recent.element, facts, topic, plots,
     howToJoin(live));
 
   await live.loadHeads();
@@ -128,7 +131,7 @@ export async function show(app, main, _args, signal) {
   const drawCurves = throttled(5000, () => { if (!signal.aborted) drawPlots(); });
 
   // If it fails, the next attempt comes soon.
-  const redrawMap = throttled(300, () => { if (!signal.aborted) drawMap(map, live, signal).catch(() => {}); });
+  const redrawMap = throttled(300, () => { if (!signal.aborted) drawNetwork(map, topic, live, signal).catch(() => {}); });
 
   const refreshLedger = refresher(1000, signal, () => Promise.all([balance?.refresh(), recent.refresh()]));
 
@@ -204,27 +207,31 @@ function nodeFacts(st, estimate) {
 }
 
 /**
- * Fetches the latest blocks and the peers, and draws them.
- * @param {import("./nodemap.js").NodeMap} map @param {import("./live.js").Live} live @param {AbortSignal} signal
+ * Fetches the latest blocks and the peers, and draws them and the line on the topic.
+ * @param {import("./nodemap.js").NodeMap} map @param {HTMLElement} topic @param {import("./live.js").Live} live
+ * @param {AbortSignal} signal
  */
-async function drawMap(map, live, signal) {
+async function drawNetwork(map, topic, live, signal) {
   /** @type {[import("./api.js").BlockInfo[], import("./api.js").Peer[]]} */
   const [blocks, peers] = await Promise.all([get(`/v1/forks?depth=${map.depth()}`, signal), get("/v1/peers", signal)]);
   const st = live.status;
   if (st === null || signal.aborted) return;
   const best = blocks.filter((b) => b.best).pop();
   const tip = best ? best.hash : st.tip;
+  const nodes = knownNodes(st, peers);
+  const names = nodeNames(nodes);
+  setText(topic, topicSummary(st, nodes, nodeTime()));
   map.draw({
-    blocks, tip, final: st.final, pool: st.pool,
+    blocks, names, tip, final: st.final, pool: st.pool,
     members: [
       {
-        id: st.peer_id, name: nodeName(st.agent) || "this node", tip,
+        id: st.peer_id, name: names.has(st.peer_id) ? nodeLabel(st.peer_id, names) : "this node", tip,
         height: best ? best.height : st.height,
         me: true,
       },
       ...peers
         .filter((p) => p.state === "connected")
-        .map((p) => ({ id: p.id, name: nodeName(p.agent) || short(p.id), tip: p.tip || "", height: p.height })),
+        .map((p) => ({ id: p.id, name: nodeLabel(p.id, names), tip: p.tip || "", height: p.height })),
     ],
   });
 }

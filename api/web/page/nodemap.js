@@ -2,6 +2,7 @@
 
 import { h, s, fill, setText, update } from "./dom.js";
 import { count, plural } from "./format.js";
+import { minerName } from "./names.js";
 import { layOut } from "./tree.js";
 import { glyph } from "./ui.js";
 
@@ -10,10 +11,15 @@ import { glyph } from "./ui.js";
  * @typedef {{id: string, name: string, tip: string, height: number, me?: boolean, side?: boolean}} MapNode a node of
  *   the network; side says whether it follows a side branch, if that is known
  * @typedef {{blocks: BlockInfo[], members: MapNode[], tip: string, final?: import("./api.js").Cursor, pool: number,
- *   stopped?: string[]}} Picture
+ *   names: import("./names.js").Names, stopped?: string[]}} Picture
  * @typedef {{tip: string, height: number, place: "best" | "side" | "behind" | "unknown", members: MapNode[]}} Group
  *   nodes with the same tip
  */
+
+// The size of a tile in em, as in style.css, and the least space between two tiles.
+const TILE_WIDTH = 5.8;
+const TILE_HEIGHT = 7.2;
+const TILE_GAP = 1.1;
 
 /**
  * Groups the nodes by the block that they follow, the lowest first.
@@ -79,8 +85,8 @@ export function nodeMap() {
 
   const size = () => {
     const em = parseFloat(getComputedStyle(list).fontSize) || 16;
-    const box = 5 * em;
-    const columns = Math.max(2, Math.floor((list.clientWidth - box) / (6.4 * em)));
+    const box = TILE_WIDTH * em;
+    const columns = Math.max(2, Math.floor((list.clientWidth - box) / (box + TILE_GAP * em)));
     return { em, box, step: (list.clientWidth - box) / columns, columns };
   };
 
@@ -106,24 +112,28 @@ export function nodeMap() {
     const top = Math.min(all[0].block.height, height + Math.floor(columns / 2));
     const low = Math.max(top - columns + 1, Math.min(...p.blocks.map((b) => b.height)));
     const rows = layOut(p.blocks.filter((b) => b.height >= low && b.height <= top), p.tip).reverse();
-    const lane = 6.4 * em;
+    const lane = (TILE_HEIGHT + 1.4) * em;
     const place = new Map(
       rows.map((r) => [r.block.hash, { x: (r.block.height - low) * step, y: r.lane * lane, best: r.best }]));
     const wanted = rows.map((r) => {
       const { block: b } = r;
       const at = /** @type {{x: number, y: number}} */ (place.get(b.hash));
       const final = r.best && p.final !== undefined && b.height <= p.final.height;
-      const about = final ? "✓ final" : b.tx_count === 0 ? "empty" : plural(b.tx_count, "tx", "txs");
+      const miner = minerName(b, p.names);
+      const byMiner = miner.length > 0 ? ` by ${miner.join(" ")}` : "";
       return put(b.hash, at.x, at.y,
         (r.best ? "best" : "side") + (final ? " final" : "") + (r.tip ? " tip" : ""),
         h("a", {
           href: "#/block/" + b.hash,
-          "aria-label": `Block ${b.height}, `
+          title: `Block ${count(b.height)}${byMiner}`,
+          "aria-label": `Block ${b.height}${byMiner}, `
             + `${plural(b.tx_count, "transaction")}${final ? ", final" : ""}${r.best ? "" : ", on a side branch"}`,
         },
           glyph(b.hash, 2 * em),
           h("b", {}, count(b.height)),
-          h("span", {}, about)));
+          h("span", { class: "miner" }, b.height === 0 ? "genesis" : miner.map((part) => h("span", {}, part))),
+          h("span", {}, b.tx_count === 0 ? "empty" : plural(b.tx_count, "tx", "txs")),
+          final && h("span", { class: "badge" }, "✓ final")));
     });
     const next = { x: (height + 1 - low) * step, y: 0 };
     wanted.push(put("next", next.x, next.y, "next",
@@ -143,7 +153,7 @@ export function nodeMap() {
       p.stopped && p.stopped.length > 0 && h("section", { class: "group off", "data-key": "stopped" },
         h("h2", {}, "Stopped"),
         h("ul", {}, p.stopped.map((name) => h("li", {}, name)))));
-    const center = box / 2;
+    const center = TILE_HEIGHT * em / 2;
     fill(wires,
       rows.map((r) => {
         const [a, b] = [place.get(r.block.hash), place.get(r.block.parent)];
@@ -158,7 +168,7 @@ export function nodeMap() {
         const at = place.get(g.tip);
         const under = /** @type {HTMLElement} */ (groups.children[i]);
         if (!at) return null;
-        const [x, y] = [at.x + center, at.y + box + 0.25 * em];
+        const [x, y] = [at.x + box / 2, at.y + (TILE_HEIGHT + 0.25) * em];
         const [tx, ty] = [
           Math.min(Math.max(x, under.offsetLeft + 1.5 * em), under.offsetLeft + under.offsetWidth - 1.5 * em),
           groups.offsetTop,
@@ -180,7 +190,7 @@ export function nodeMap() {
 }
 
 /**
- * Moves the new block from the node that sent or mined it to the others on its branch.
+ * Moves the new block from the node that sent or mined it to the others on its branch. It flies below their names.
  * @param {HTMLElement} stage @param {Picture} p
  */
 function animateBlock(stage, p) {
@@ -191,14 +201,14 @@ function animateBlock(stage, p) {
   const from = chips.find((c) => c.dataset.key === (tip.source.peer || (me ? me.id : tip.miner)));
   if (!from) return;
   const base = stage.getBoundingClientRect();
-  const middle = (/** @type {HTMLElement} */ e) => {
+  const below = (/** @type {HTMLElement} */ e) => {
     const r = e.getBoundingClientRect();
-    return `translate(${r.left - base.left + r.width / 2}px, ${r.top - base.top + r.height / 2}px)`;
+    return `translate(${r.left - base.left + r.width / 2}px, ${r.bottom - base.top}px)`;
   };
   for (const to of chips.filter((c) => c !== from).slice(0, 30)) {
     const dot = h("span", { class: "flying", "aria-hidden": "true" });
     stage.append(dot);
-    dot.animate([{ transform: middle(from) }, { transform: middle(to) }], { duration: 700, easing: "ease-in-out" })
+    dot.animate([{ transform: below(from) }, { transform: below(to) }], { duration: 700, easing: "ease-in-out" })
       .finished.finally(() => dot.remove());
   }
 }

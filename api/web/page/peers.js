@@ -16,6 +16,18 @@ const TRANSPORTS = /** @type {Record<string, string>} */ ({
   tcp: "TCP", ws: "WebSocket", "quic-v1": "QUIC", relay: "a relay", other: "other",
 });
 
+const FOUND_BY = /** @type {Record<string, string>} */ ({
+  mdns: "by mDNS", bootstrap: "by --bootstrap", peer: "through another peer", book: "in the peer book", inbound: "it dialled this node",
+});
+
+/**
+ * Returns how this node has found a peer, or "" if the node does not tell.
+ * @param {Peer} p
+ */
+export function howFound({ found_by: source = "" }) {
+  return FOUND_BY[source] ?? source;
+}
+
 /**
  * Returns why a peer is disconnected or refused.
  * @param {Peer} p
@@ -151,9 +163,9 @@ function heightCell(height, expected) {
  * @param {Peer[]} connected @param {number} [expected]
  */
 function connectedTable(connected, expected) {
-  return table("Connected peers", ["Peer", "Address", "Software", "Height", "Latency", "Transport", "Direction", "Since"],
+  return table("Connected peers", ["Peer", "Found", "Address", "Software", "Height", "Latency", "Connection", "Since"],
     connected.map((p) => [
-      h("span", { title: p.id },
+      h("span", { class: "note", title: p.id },
         glyph([...p.id.slice(-4)].map((c) => c.charCodeAt(0).toString(16)).join(""), 16),
         " ",
         h("b", {}, nodeName(p.agent)),
@@ -162,12 +174,12 @@ function connectedTable(connected, expected) {
         p.mesh && h("span", { class: "tag" }, "mesh"),
         lastPenalty(p) && h("span", { class: "tag side" }, "penalized: " + lastPenalty(p)?.reason),
         p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
+      howFound(p),
       h("code", { class: "note" }, p.address || ""),
       h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
       heightCell(p.height, expected),
       p.latency_ms === undefined ? "" : duration(p.latency_ms),
-      TRANSPORTS[p.transport || "other"] || p.transport,
-      p.direction === "inbound" ? "inbound" : "outbound",
+      `${TRANSPORTS[p.transport || "other"] || p.transport}, ${p.direction === "inbound" ? "inbound" : "outbound"}`,
       ago(Date.parse(p.since)),
     ]));
 }
@@ -177,12 +189,13 @@ function connectedTable(connected, expected) {
  * @param {Peer[]} others
  */
 function disconnectedTable(others) {
-  return table("Disconnected and refused peers", ["Peer", "State", "Why", "When", "Address"],
+  return table("Disconnected and refused peers", ["Peer", "State", "Why", "When", "Found", "Address"],
     others.map((p) => [
-      h("span", {}, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
+      h("span", { class: "note" }, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
       h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state),
       h("span", { class: "note" }, reason(p)),
       ago(Date.parse(p.since)),
+      howFound(p),
       h("span", { class: "note" }, p.address || ""),
     ]));
 }

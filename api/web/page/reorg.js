@@ -17,23 +17,26 @@ function heights(fork, length) {
 
 /**
  * Describes what happened and why, in sentences.
- * @param {Reorg} r
+ * @param {Reorg} r @param {(id: string) => string} [label] names a peer
  * @returns {string[]}
  */
-export function describe(r) {
+export function describe(r, label) {
+  const reverted = `${heights(r.fork.height, r.old.length)} (${plural(r.old.length, "block")})`;
+  if (r.new.length === 0) return [`At ${clock(r.at)} this node reverted ${reverted}, and added none.`];
   const base = BigInt(r.fork_work);
   const [before, after] = [BigInt(r.old.work) - base, BigInt(r.new.work) - base];
   const longer = r.new.length > r.old.length;
-  const why = after <= before
+  const isByVotes = after <= before || r.source.origin === "finality";
+  const why = isByVotes
     ? "The validators voted for the new one, and their votes count more than work."
     : traits.byTurns ? "The new one has more blocks." : `The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.`
       + (longer ? "" : " Work decides, not length.");
   return [
     `At ${clock(r.at)} this node switched to another branch. `
-      + `It reverted ${heights(r.fork.height, r.old.length)} (${plural(r.old.length, "block")}) and added `
+      + `It reverted ${reverted} and added `
       + `${heights(r.fork.height, r.new.length)} (${plural(r.new.length, "block")}).`,
     `Both branches start after block ${count(r.fork.height)}. ${why}`,
-    ...after > before ? [`The deciding block was ${origin(r.source)}.`] : [],
+    ...isByVotes ? [] : [`The deciding block was ${origin(r.source, label)}.`],
   ];
 }
 

@@ -30,6 +30,18 @@ export function tipOf(blocks) {
 }
 
 /**
+ * Returns the tip that a node of a chain with validators had at a time. Their votes can outweigh work, so only those
+ * blocks count that are on the best chain now, or that the node has reverted since that time.
+ * @param {BlockInfo[]} blocks @param {import("./api.js").Reorg[]} reorgs @param {number} at Unix ms
+ */
+export function followedTip(blocks, reorgs, at) {
+  const byHash = new Map(blocks.map((b) => [b.hash, b]));
+  const later = reorgs.filter((r) => Date.parse(r.at) > at);
+  const reverted = new Set(later.flatMap((r) => [...pathDown(byHash, byHash.get(r.old.tip.hash) ?? null)]));
+  return tipOf(seenBy(blocks, at).filter((b) => b.best || reverted.has(b.hash)));
+}
+
+/**
  * Returns the hashes of a chain from its tip downwards, as far as the blocks are known.
  * @param {Map<string, BlockInfo>} byHash
  * @param {BlockInfo | null} tip

@@ -63,6 +63,18 @@ export function accountLink(address, me) {
 }
 
 /**
+ * Returns the miner of a block with a link to its account.
+ * @param {string} address @param {string[]} name from minerName @param {string} [me] the address of this node
+ */
+export function minerLink(address, [name, detail], me) {
+  if (address === "") return accountLink(address);
+  return h("span", { class: "holder" },
+    h("a", { href: "#/account/" + address, title: address }, name),
+    detail && [" ", h("span", { class: "quiet" }, detail)],
+    address === me && [" ", h("span", { class: "tag" }, "this node")]);
+}
+
+/**
  * Returns a complete hash with a button to copy it.
  * @param {string} text
  */

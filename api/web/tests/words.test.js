@@ -7,12 +7,13 @@ import { balanceSteps } from "../page/account.js";
 import { downsample, scale, TIME_STEPS } from "../page/chart.js";
 import { withoutBidi } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
+import { standing } from "../page/forks.js";
 import { ago, bytes, count, duration, nodeName, origin, plural, recordOf, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
 import { activeGaps } from "../page/pace.js";
 import { describe, transactionMove, transactionSummary } from "../page/reorg.js";
-import { branches, layOut, seenBy, tipOf } from "../page/tree.js";
+import { branches, followedTip, layOut, seenBy, tipOf } from "../page/tree.js";
 
 test("a text of another node cannot reorder the line", () => {
   assert.equal(withoutBidi("by \u202enna\u2066 שלום"), "by \ufffdnna\ufffd שלום");
@@ -96,6 +97,31 @@ test("a reorg to a final branch with less work is not explained by work", () => 
   const text = describe({ ...REORG, new: { tip: { height: 8, hash: "n" }, length: 1, work: "110" } }).join(" ");
   assert.match(text, /validators/);
   assert.doesNotMatch(text, /has more work|Work decides/);
+});
+
+test("a reorg that a certificate caused is not explained by work, even if the new branch has more", () => {
+  const text = describe({ ...REORG, source: { origin: "finality" } }).join(" ");
+  assert.match(text, /validators voted/);
+  assert.doesNotMatch(text, /has more work|deciding block/);
+});
+
+test("a reorg without a new branch credits neither work nor votes", () => {
+  const text = describe({ ...REORG, new: { tip: REORG.fork, length: 0, work: "100" } }).join(" ");
+  assert.match(text, /reverted blocks 8 to 9 \(2 blocks\), and added none\.$/);
+});
+
+test("the best chain is said to have the most work only if it has", () => {
+  const words = (/** @type {string} */ tip, isCut = false) => branches(TREE, tip).map((b, _, all) => standing(b, all, isCut));
+  assert.deepEqual(words("c"), [", the most: this is the best chain", ", 1 hashes behind"]);
+  assert.deepEqual(words("y"), [": the validators’ votes make this the best chain", ", 1 hashes more, but votes count more than work"]);
+  assert.deepEqual(words("y", true), [", on the best chain", ", on a side branch"]);
+});
+
+test("with validators, the tip of an earlier time is the one that the node followed", () => {
+  const blocks = TREE.map((b) => ({ ...b, best: "gaxy".includes(b.hash) }));
+  assert.equal(followedTip(blocks, [], 50)?.hash, "y", "the heavier branch was never adopted");
+  const reorgs = [{ ...REORG, at: new Date(60).toISOString(), old: { ...REORG.old, tip: { height: 3, hash: "c" } } }];
+  assert.deepEqual([40, 50, 60].map((at) => followedTip(blocks, reorgs, at)?.hash), ["y", "c", "y"]);
 });
 
 test("reverted transactions are summarised and described", () => {

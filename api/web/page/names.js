@@ -1,0 +1,70 @@
+// The names of nodes and miners. Anybody can write any text into a block, so a block's text never stands for its miner.
+
+import { get } from "./api.js";
+import { refresher } from "./dom.js";
+import { nodeName, short } from "./format.js";
+
+/**
+ * @typedef {{id: string, agent?: string}} NamedNode
+ * @typedef {Map<string, string[]>} Names by id: the name of a node, and the end of its id if the name alone could mislead
+ */
+
+const MAX_QUOTE = 32; // characters
+
+/**
+ * Returns this node and its connected peers, which are the nodes whose names count.
+ * @param {import("./api.js").Status | null} status @param {import("./api.js").Peer[]} peers @returns {NamedNode[]}
+ */
+export function knownNodes(status, peers) {
+  const connected = peers.filter((p) => p.state === "connected");
+  return status ? [{ id: status.peer_id, agent: status.agent }, ...connected] : connected;
+}
+
+/**
+ * Returns the names of those nodes that have one. Nodes choose their own names, so a name gets the end of its node's id
+ * if another node has the same name, or if it imitates an id.
+ * @param {NamedNode[]} nodes @returns {Names}
+ */
+export function nodeNames(nodes) {
+  const all = nodes.map(({ id, agent }) => {
+    const name = nodeName(agent).trim().replace(/\s+/g, " "); // as a browser shows it
+    return { id, name, folded: name.toLowerCase() };
+  });
+  return new Map(all.filter(({ name }) => name !== "").map(({ id, name, folded }) => {
+    const others = all.filter((other) => other.id !== id);
+    const collides = others.some((other) => other.folded === folded);
+    const imitatesID = /…|\.\.\.|12D3Koo/.test(name) || others.some((other) => name.includes(other.id.slice(-8)));
+    return [id, collides || imitatesID ? [name, `(${short(id)})`] : [name]];
+  }));
+}
+
+/**
+ * Returns the name of a node, or else its short id.
+ * @param {string} id @param {Names} [names]
+ */
+export function nodeLabel(id, names) {
+  return names?.get(id)?.join(" ") ?? short(id);
+}
+
+/**
+ * Returns what to call the miner of a block: the name of its node, or else its short address and the block's text in
+ * quotes. The parts are separate, so that a narrow view can cut off one without losing the other. Genesis has none.
+ * @param {{miner: string, data?: string}} block @param {Names} names @returns {string[]}
+ */
+export function minerName({ miner, data }, names) {
+  if (miner === "") return [];
+  const text = [...data ?? ""];
+  const quote = `“${text.slice(0, MAX_QUOTE).join("")}${text.length > MAX_QUOTE ? "…" : ""}”`;
+  return names.get(miner) ?? (data ? [short(miner), quote] : [short(miner)]);
+}
+
+/**
+ * Calls use with the known nodes now, and again whenever a peer comes or goes, until the signal ends.
+ * @param {import("./live.js").Live} live @param {AbortSignal} signal @param {(nodes: NamedNode[]) => void} use
+ */
+export async function watchNodes(live, signal, use) {
+  const load = async () => use(knownNodes(live.status, await get("/v1/peers", signal)));
+  const refresh = refresher(1000, signal, load);
+  for (const kind of ["peer", "connection"]) live.on(kind, refresh, signal);
+  await load().catch(refresh); // a view works without names
+}

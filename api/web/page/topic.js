@@ -1,0 +1,20 @@
+// The line on the gossip topic blocks.
+
+import { ago, count, plural } from "./format.js";
+import { nodeLabel, nodeNames } from "./names.js";
+
+/**
+ * Says what the topic's validator has decided, or returns "" for a node that does not tell.
+ * @param {import("./api.js").Status} status @param {import("./names.js").NamedNode[]} nodes the known ones
+ * @param {number} now Unix ms
+ */
+export function topicSummary({ blocks_topic: topic }, nodes, now) {
+  if (!topic) return "";
+  const outcomes = `The validator of the gossip topic “blocks” has accepted ${plural(topic.accept, "block")} `
+    + `and rejected ${count(topic.reject)} since this node started.`;
+  const last = topic.last_rejection;
+  if (!last) return outcomes;
+  const names = nodeNames([{ id: last.peer, agent: last.agent }, ...nodes]); // that peer has often been banned
+  return `${outcomes} The last rejected block broke the rule “${last.rule}”, and came from ${nodeLabel(last.peer, names)} `
+    + `${ago(Date.parse(last.at), now)}.`;
+}
