@@ -25,10 +25,3 @@ func (n *Network) foundBy(id peer.ID, direction string) string {
 	}
 	return wiring.Of(n).DialSource(id)
 }
-
-// noteFound keeps and logs how a peer was found, unless it has completed a handshake before. The caller holds mu.
-func (r *remote) noteFound() {
-	if isKnown, _ := r.n.found.ContainsOrAdd(r.ID, r.foundBy); !isKnown && r.foundBy != "" {
-		r.n.log.Info("peer found", "peer", r.ID, "by", r.foundBy)
-	}
-}

@@ -1,8 +1,6 @@
 package p2p
 
 import (
-	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,10 +27,8 @@ func TestFirstConnectionDecidesHowAPeerWasFound(t *testing.T) {
 				if got := wiring.Of(side.node.Network).FoundBy(side.node.peer(side.peer)); got != side.want {
 					t.Errorf("%s: want %s, got %q", when, side.want, got)
 				}
-				_, afterConnected, _ := strings.Cut(side.node.log.String(), `INFO msg="peer connected"`)
-				record := fmt.Sprintf(`INFO msg="peer found" peer=%s by=%s`, side.peer.host.ID(), side.want)
-				if !strings.Contains(afterConnected, record) || side.node.log.count("peer found") != 1 {
-					t.Errorf("%s: want the log to say once, after the connection: %s", when, record)
+				if log := side.node.log; log.count("found_by="+side.want) != 1 || log.count("found_by") != 1 {
+					t.Errorf("%s: want the log to say once that the peer was found by %s", when, side.want)
 				}
 			}
 		}
@@ -66,7 +62,7 @@ func TestLogDoesNotGuessHowAPeerWasFound(t *testing.T) {
 		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
 		a.dial(t, b)
 		awaitMesh(t, a, b)
-		if a.log.count("peer found") != 0 || a.peer(b).foundBy != "" {
+		if a.log.count("found_by") != 0 || a.peer(b).foundBy != "" {
 			t.Error("a network without a connector claims to know the source of a dial")
 		}
 	})

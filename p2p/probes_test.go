@@ -87,7 +87,7 @@ func TestOnlyProbesVanishFromThePeers(t *testing.T) {
 				if got != row.want {
 					t.Errorf("want the reason %q, got %q", row.want, got)
 				}
-				if row.want == "" && a.log.count(`INFO msg="peer connected"`)+a.log.count(`INFO msg="peer disconnected"`)+a.log.count("peer found") > 0 {
+				if row.want == "" && a.log.count(`INFO msg="peer connected"`)+a.log.count(`INFO msg="peer disconnected"`) > 0 {
 					t.Error("the log takes a probe for a peer")
 				}
 			})
@@ -110,7 +110,7 @@ func TestProbeThatTurnsIntoAPeerIsLoggedAndStaysOne(t *testing.T) {
 		}
 		_ = h.Close()
 		await(t, "the end of the connection", func() bool { return a.remote(h.ID()) == nil })
-		if len(a.Peers()) != 1 || a.log.count(`INFO msg="peer connected"`) != 1 || a.log.count("peer found") != 1 {
+		if len(a.Peers()) != 1 || a.log.count(`INFO msg="peer connected"`) != 1 || a.log.count("found_by") != 1 {
 			t.Errorf("want one peer in the list and in the log, got %+v", a.Peers())
 		}
 	})

@@ -104,7 +104,7 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	if o.access.certFile != "" {
 		out.printf("\nOther machines reach the API only with https://.\n")
 	}
-	if o.inContainer() && !o.publicAPI() {
+	if o.env.inContainer() && !o.publicAPI() {
 		out.printf("\nThe web UI and the API listen only inside this container, unless it uses the host's network. "+
 			"To reach them from the host, pass docker run these options before the image's name:\n\n    -p 127.0.0.1:9471:9471 -e %s=0.0.0.0:9471\n", variable("api"))
 	}
@@ -135,20 +135,20 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 		out.printf("\nOther commands reach this node if you add --api %s\n", o.node.APIURL)
 	}
 	when := ""
-	if o.inContainer() {
+	if o.env.inContainer() {
 		when = "then "
 	}
 	out.printf("\nTo see the chain, %sopen this page in a browser: %s\n", when, o.node.APIURL)
 }
 
 // inContainer relies on a variable that our images, Podman and systemd set.
-func (o *options) inContainer() bool { return o.env.get("container") != "" }
+func (e environment) inContainer() bool { return e.get("container") != "" }
 
 // containerPort returns the port of an API that is meant to be reached from outside a container, or "".
 // The node cannot know its address there.
 func (o *options) containerPort() string {
 	api, err := url.Parse(o.node.APIURL)
-	if err != nil || !o.inContainer() || !o.publicAPI() {
+	if err != nil || !o.env.inContainer() || !o.publicAPI() {
 		return ""
 	}
 	return api.Port()

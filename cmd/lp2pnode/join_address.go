@@ -242,7 +242,7 @@ func (o *options) switchCommand() func(address string, genesis chain.Hash) strin
 	otherDir := ""
 	switch {
 	case o.ephemeral || !o.given("data-dir"): // join chooses the directory
-	case o.inContainer(): // it can write only to its volume
+	case o.env.inContainer(): // it can write only to its volume
 		otherDir = o.node.DataDir + string(filepath.Separator)
 	default:
 		otherDir = o.node.DataDir + "-"

@@ -109,8 +109,7 @@ var sentences = map[string]struct {
 	"adopted":           {screen.Cyan, "received block $height\t$hash\tby $miner\tvia $peer\t$quote"},
 	"synced":            {screen.Cyan, "caught up to block $height\t$blocks blocks from $peer in $took"},
 	"reorg":             {screen.Magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added\tby $miner\t$quote"},
-	"peer connected":    {"", "peer connected\t$id\t$agent"},
-	"peer found":        {"", "peer found\t$peer\t$how"},
+	"peer connected":    {"", "peer connected\t$id\t$agent\t$found"},
 	"peer disconnected": {"", "peer disconnected\t$peer\tafter $after\t$why"},
 	"peer penalized":    {screen.Yellow, "peer penalized\t$peer\t$points of $of points\t$reason: $error"},
 
@@ -146,7 +145,7 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	e := screen.Event{At: r.Time}
 	if sentence, isFrequent := sentences[r.Message]; isFrequent {
-		values["how"] = foundTexts[values["by"]]
+		values["found"] = foundTexts[values["found_by"]]
 		values["why"] = reasonText(values["reason"], values["detail"])
 		e.Colour = sentence.colour
 		e.Columns = fillIn(sentence.text, values)

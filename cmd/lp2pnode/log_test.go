@@ -71,8 +71,7 @@ func TestTerminalLogNamesOnlyThisNodeAndConnectedPeers(t *testing.T) {
 	level.Set(slog.LevelWarn)
 	log.Info("peer connected", "peer", bob, "agent", "lp2pnode/1 bob")
 	level.Set(slog.LevelInfo)
-	log.Info("peer connected", "peer", anna, "agent", "lp2pnode/1 anna")
-	log.Info("peer found", "peer", anna, "by", "mdns")
+	log.Info("peer connected", "peer", anna, "agent", "lp2pnode/1 anna", "found_by", "mdns")
 	log.Info("synced", "blocks", 5, "height", 6, "peer", anna, "took", time.Second)
 	receive(anna, "anna")
 	receive(anna, "20.5 C")
@@ -83,8 +82,7 @@ func TestTerminalLogNamesOnlyThisNodeAndConnectedPeers(t *testing.T) {
 	log.Warn("peer banned", "peer", bob)
 	receive(bob, "")
 
-	const want = `peer connected              …oaMtimQ5  lp2pnode/1 anna
-peer found                  anna  by mDNS
+	const want = `peer connected              …oaMtimQ5  lp2pnode/1 anna  found by mDNS
 caught up to block 6        5 blocks from anna in 1 s
 received block 7            by anna  via bob
 received block 7            by anna  via bob  "20.5 C"

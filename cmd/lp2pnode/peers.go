@@ -40,10 +40,10 @@ func newPeers(c *cli) *cobra.Command {
 
 // foundTexts say how a peer was found, for each value of [client.Peer.FoundBy].
 var foundTexts = map[string]string{
-	"mdns":      "by mDNS",
-	"bootstrap": "by --bootstrap",
-	"peer":      "through another peer",
-	"book":      "in the peer book",
+	"mdns":      "found by mDNS",
+	"bootstrap": "found by --bootstrap",
+	"peer":      "found through another peer",
+	"book":      "found in the peer book",
 	"inbound":   "it dialled this node",
 }
 
@@ -64,7 +64,7 @@ func printPeers(out *printer, peers []client.Peer) {
 		}
 		agent, name, _ := strings.Cut(p.Agent, " ")
 		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
-			cmp.Or(foundTexts[p.FoundBy], "-"), peerReason(p))
+			cmp.Or(strings.TrimPrefix(foundTexts[p.FoundBy], "found "), "-"), peerReason(p))
 	}
 }
 
