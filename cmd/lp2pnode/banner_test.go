@@ -24,7 +24,7 @@ func TestTheLogOfAContainerGetsABannerOfOneLine(t *testing.T) {
 		{env: "container=docker", api: "0.0.0.0:9471", width: 80, want: "peer id"},
 		{env: "container=", api: "0.0.0.0:9471", want: "peer id"},
 	} {
-		o := &options{env: environment{row.env}, api: row.api, location: &location{}, node: node.Config{APIURL: "http://" + defaultAPI}}
+		o := &options{env: environment{row.env}, api: row.api, node: node.Config{APIURL: "http://" + defaultAPI}}
 		o.access.certFile = row.certificate
 		var b strings.Builder
 		err := o.printBanner(screen.New(&b, screen.Terminal{Width: row.width}), n)

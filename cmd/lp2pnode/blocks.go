@@ -76,7 +76,7 @@ func showHeaders(ctx context.Context, c *cli, node *client.Client, status *clien
 	if err != nil || !hasOrganisations(ctx, node) {
 		return show(c, func(out *printer, headers []*chain.Header) { printHeaders(out, headers, miners, turns) })(headers, err)
 	}
-	c.out.headings("HEIGHT", "TIME", "HASH", "TXS", makerColumn(turns), "NOTE", "WRITERS").abridge("TXS", "NOTE")
+	c.out.headings("HEIGHT", "TIME", "HASH", "TXS", makerColumn(turns), "NOTE", "WRITERS").abridge("TXS", "NOTE", "TIME")
 	for _, h := range headers {
 		var names client.Names
 		if h.TxCount > 0 {
@@ -99,13 +99,13 @@ func makerColumn(turns bool) string {
 
 func printHeaders(out *printer, headers []*chain.Header, miners peernames.Names, turns bool) {
 	if turns {
-		out.headings("HEIGHT", "TIME", "HASH", "TXS", "VALIDATOR", "NOTE").abridge("TXS")
+		out.headings("HEIGHT", "TIME", "HASH", "TXS", "VALIDATOR", "NOTE").abridge("TXS", "TIME")
 		for _, h := range headers {
 			out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, minerName(miners, h.Miner), h.Data)
 		}
 		return
 	}
-	out.headings("HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").abridge("DIFFICULTY", "TXS")
+	out.headings("HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").abridge("DIFFICULTY", "TXS", "TIME")
 	for _, h := range headers {
 		out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, h.Difficulty, minerName(miners, h.Miner), h.Data)
 	}

@@ -119,7 +119,7 @@ func (s *sender) castEnd(ctx context.Context, name string, before *client.Valida
 
 // confirmEnd says what the end means. On a terminal, it then returns an error unless the user agrees.
 func (c *cli) confirmEnd(ctx context.Context, name string) error {
-	fmt.Fprintf(c.err, "%s\n\n", aboutEnd)
+	c.explain(aboutEnd)
 	if !c.canAsk() {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -307,6 +308,14 @@ func readInputWith(path string, stdin io.Reader, read func(io.Reader) ([]byte, e
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return raw, err
+}
+
+// explain prints paragraphs from a help text to standard error, followed by an empty line.
+func (c *cli) explain(text string) {
+	if width := c.err.Terminal().Width; width > 0 {
+		text = manual.Wrap(text, min(width, maxHelpWidth))
+	}
+	fmt.Fprintf(c.err, "%s\n\n", text)
 }
 
 // canAsk reports whether a person would see a question, and could answer it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -85,7 +86,8 @@ func printForks(out *printer, r *forkReport) {
 				beginning += " or earlier"
 				length = "at least " + length
 			}
-			out.row(beginning, length, last.Hash, ago(first.Seen), minerText(r.miners, last.Miner, last.Data))
+			miner := minerName(r.miners, last.Miner) + " " + quotedNote(r.miners, string(last.Miner), last.Data)
+			out.row(beginning, length, last.Hash, ago(first.Seen), strings.TrimSpace(miner))
 		}
 	}
 	if len(r.Reorgs) == 0 {
@@ -94,9 +96,15 @@ func printForks(out *printer, r *forkReport) {
 	}
 	out.printf("\nReorgs, the latest first:\n")
 	for _, e := range r.Reorgs {
-		out.printf("\n")
-		out.labelled(e.At.Local().Format(time.DateTime)+"  ", whySwitched(e))
-		out.labelled("    ", fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length))
+		when := e.At.Local().Format(time.DateTime)
+		what := fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length)
+		if out.isTerminal() {
+			out.printf("\n")
+			out.row(when, whySwitched(e))
+			out.row("", what)
+		} else {
+			out.printf("\n%s  %s\n    %s\n", when, whySwitched(e), what)
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -26,11 +25,6 @@ func askNames(ctx context.Context, node *client.Client, status *client.Status) p
 // minerName returns the name of a block's miner, or else its address.
 func minerName(names peernames.Names, miner chain.Address) string {
 	return cmp.Or(names.Of(string(miner)), "-")
-}
-
-// minerText returns the miner of a block, followed by the block's note unless that repeats the name.
-func minerText(names peernames.Names, miner chain.Address, note string) string {
-	return strings.TrimSpace(minerName(names, miner) + " " + quotedNote(names, string(miner), note))
 }
 
 // quotedNote returns the beginning of a block's note in quotation marks, or "" if it adds nothing to the name of its miner.

@@ -66,6 +66,9 @@ func printPeers(out *printer, peers []client.Peer) {
 		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
 			cmp.Or(strings.TrimPrefix(foundTexts[p.FoundBy], "found "), "-"), peerReason(p))
 	}
+	if out.isAbridged() && !slices.ContainsFunc(peers, func(p client.Peer) bool { return peerReason(p) != "" }) {
+		out.dropColumns("REASON")
+	}
 }
 
 // peerReason says why a peer left, was refused, was penalized or is not asked for blocks.

@@ -98,7 +98,7 @@ func isUnderWay(a *client.Adoption) bool {
 }
 
 func (c *cli) confirmAdoption(ctx context.Context, a *client.Adoption, quorum bool) error {
-	fmt.Fprintf(c.err, "%s\n\n", aboutAdoption)
+	c.explain(aboutAdoption)
 	for _, n := range a.Nodes {
 		if n.State == string(adoption.TooOld) {
 			fmt.Fprintf(c.err, "warning: %s is too old for rules %d, and cannot follow the chain after the adoption until it is upgraded\n", printable(adoptionLabel(n)), a.Version)

@@ -97,7 +97,10 @@ func printEvent(c *cli, e *client.Event, w watched) error {
 	case client.EventBlock:
 		data, id = json.RawMessage(e.Block.Raw()), client.EventID(e.At)
 		at, shade = time.UnixMilli(int64(e.Block.Timestamp)), screen.Green
-		columns = []string{fmt.Sprintf("block %d", e.Block.Height), e.Block.Hash.String(), "by " + minerText(w.names, e.Block.Miner, e.Block.Data)}
+		columns = []string{fmt.Sprintf("block %d", e.Block.Height), e.Block.Hash.String(), "by " + minerName(w.names, e.Block.Miner)}
+		if note := quotedNote(w.names, string(e.Block.Miner), e.Block.Data); note != "" {
+			columns = append(columns, note)
+		}
 		if e.Block.TxCount > 0 {
 			columns = append(columns, count(e.Block.TxCount, "transaction"))
 		}

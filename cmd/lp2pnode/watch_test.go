@@ -26,7 +26,7 @@ func TestWatchShowsEachKindOfEvent(t *testing.T) {
 	}
 	lines := strings.Split(b.String(), "\n")
 	for i, want := range []string{
-		`by ann "desk-7�[2J"  2 transactions`, "another branch has more work; 2 transactions returned to the mempool", "from ann  7 to ben  rent�", "desk-8  ", "final block 6",
+		`by ann  "desk-7�[2J"  2 transactions`, "another branch has more work; 2 transactions returned to the mempool", "from ann  7 to ben  rent�", "desk-8  ", "final block 6",
 	} {
 		if i >= len(lines) || !strings.Contains(lines[i], want) {
 			t.Errorf("line %d: want %q in %q", i, want, lines)
@@ -43,7 +43,7 @@ func TestWatchNamesMinersAndCreditsNoWorkWhereValidatorsVote(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := b.String(); !strings.Contains(got, `by anna "20.5 C"`) || strings.Contains(got, "work") {
+	if got := b.String(); !strings.Contains(got, `by anna  "20.5 C"`) || strings.Contains(got, "work") {
 		t.Errorf("got\n%s", got)
 	}
 }

@@ -35,10 +35,15 @@ type Event struct {
 	Hints   []string // free sentences, which follow on lines of their own
 }
 
-const (
-	eventIndent     = len(time.TimeOnly) + len(columnGap)
-	firstEventWidth = 26
-)
+const eventIndent = len(time.TimeOnly) + len(columnGap)
+
+// firstColumnWidth fits all frequent messages, or on a narrow terminal only those about blocks.
+func firstColumnWidth(t Terminal) int {
+	if 0 < t.Width && t.Width < 100 {
+		return 20
+	}
+	return 26
+}
 
 func (e Event) format(t Terminal) string {
 	var timeColour, colour Colour
@@ -62,7 +67,7 @@ func (e Event) format(t Terminal) string {
 		colour = ""
 		gap = columnGap
 		if i == 0 {
-			gap += spaces(firstEventWidth - cells(column))
+			gap += spaces(firstColumnWidth(t) - cells(column))
 		}
 	}
 	line := timeColour.paint(e.At.Format(time.TimeOnly)) + columnGap + fill(pieces, eventIndent, eventIndent, t.Width) + "\n"

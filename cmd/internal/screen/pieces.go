@@ -17,8 +17,9 @@ type piece struct {
 
 var (
 	word      = regexp.MustCompile(`( *)([^ ]+)`)
-	plainWord = regexp.MustCompile(`^[a-z]+[,.;:)]*$`)
+	plainWord = regexp.MustCompile("^[a-z][a-z-]*[,.;:)`]*$")
 	flagWord  = regexp.MustCompile("^[(`]?--[a-z-]+$")
+	pathWord  = regexp.MustCompile(`^\W?[/~.]|:[/\\]`)
 	jsonStart = regexp.MustCompile("^[(`]?[{[]+\"")
 )
 
@@ -28,8 +29,11 @@ var programs = []string{
 	"curl", "openssl", "docker", "docker-compose",
 }
 
-// maxPlainWords is the most lower-case words that follow each other in a command, as in "lp2pnode chain use union".
-const maxPlainWords = 3
+// The most lower-case words that follow each other in a command, as in "lp2pnode chain use union" and "--key alice".
+const (
+	wordsAfterProgram  = 3
+	wordsAfterArgument = 1
+)
 
 // split divides a text at the places where a line may end.
 func split(text string) []piece {
@@ -55,13 +59,15 @@ func wordsToCopy(words []piece) int {
 	switch first := words[0].text; {
 	case jsonStart.MatchString(first):
 		return wordsOfJSON(words)
-	case slices.Contains(programs, strings.TrimLeft(first, "(`")):
+	case isProgram(first):
 		return wordsOfCommand(words)
 	case flagWord.MatchString(first): // Its value may follow.
 		return min(2, len(words))
 	}
 	return 1
 }
+
+func isProgram(word string) bool { return slices.Contains(programs, strings.TrimLeft(word, "(`")) }
 
 // wordsOfJSON counts the words up to the last one that closes an object or an array.
 func wordsOfJSON(words []piece) int {
@@ -75,16 +81,18 @@ func wordsOfJSON(words []piece) int {
 
 // wordsOfCommand counts the words up to the end of their clause, or to where they can only be prose.
 func wordsOfCommand(words []piece) int {
-	plain, quotes := 0, 0
+	var allowed, quotes int
 	for i, w := range words {
 		isQuoted := quotes%2 == 1
-		if i > 0 && !isQuoted && plainWord.MatchString(w.text) {
-			plain++
-		} else {
-			plain = 0
-		}
-		if plain > maxPlainWords {
+		switch {
+		case isProgram(w.text):
+			allowed = wordsAfterProgram
+		case isQuoted || !plainWord.MatchString(w.text):
+			allowed = wordsAfterArgument
+		case allowed == 0:
 			return i
+		default:
+			allowed--
 		}
 		if isQuoted || strings.IndexAny(w.text, `'"`) == 0 { // An apostrophe inside a word quotes nothing.
 			quotes += strings.Count(w.text, "'") + strings.Count(w.text, `"`)
@@ -105,10 +113,10 @@ func joined(words []piece) piece {
 	return piece{gap: words[0].gap, text: text.String()[len(words[0].gap):]}
 }
 
-// splitWide divides a word after its wide characters, as far as Unicode allows a line to end there, because Chinese and
-// Japanese have no spaces. A path or a URL stays whole.
+// splitWide divides a long word after its wide characters, as far as Unicode allows a line to end there, because Chinese and
+// Japanese have no spaces. A path or a URL stays whole, and so does a word that fits every column, such as a name.
 func splitWide(w piece) []piece {
-	if strings.ContainsAny(w.text, `/\`) {
+	if cells(w.text) <= minRoom || pathWord.MatchString(w.text) {
 		return []piece{w}
 	}
 	var pieces []piece

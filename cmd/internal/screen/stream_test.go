@@ -57,9 +57,10 @@ func TestAnEventWrapsUnderItsTime(t *testing.T) {
 	}
 	const hint = "          a hint is a free sentence, and so is left to the terminal�\n"
 	for terminal, want := range map[Terminal]string{
-		{}: "12:03:07  block 7                     by 北京  via �[2J  a column that is too long for any line of it\n" + hint,
-		{Width: 50, HasColours: true}: "\x1b[2m12:03:07\x1b[0m  \x1b[32mblock 7\x1b[0m                     by 北京\n" +
-			"          via �[2J  a column that is too long for\n          any line of it\n" + hint,
+		{}:           "12:03:07  block 7                     by 北京  via �[2J  a column that is too long for any line of it\n" + hint,
+		{Width: 100}: "12:03:07  block 7                     by 北京  via �[2J\n          a column that is too long for any line of it\n" + hint,
+		{Width: 44, HasColours: true}: "\x1b[2m12:03:07\x1b[0m  \x1b[32mblock 7\x1b[0m               by 北京\n" +
+			"          via �[2J  a column that is too\n          long for any line of it\n" + hint,
 	} {
 		var b strings.Builder
 		if err := New(&b, terminal).WriteEvent(e); err != nil || b.String() != want {

@@ -18,8 +18,10 @@ func TestALineNeverEndsInsideWhatIsCopied(t *testing.T) {
 		"pass| --ready,| and| wait",
 		`want| {"name":"a b","list":["c d"]},| got| nothing`,
 		`{"cut":"off| here…`,
-		"实|验，|温|度| 23.5| °C",
-		"/home/北京节点/data| 👩‍🔬|👩‍🔬",
+		"run| lp2pnode expel 12D3KooW on| the| owner",
+		"sudo -u lp2pnode lp2pnode organisation replace-key north| first",
+		"实|验，|温|度|很|高/很|低|很|低|👩‍🔬| 23.5| 北京节点🚀",
+		`/home/北京节点北京节点/data| (C:\北京节点北京节点北京)| http://北京节点北京节点`,
 	} {
 		var parts []string
 		for _, p := range split(strings.ReplaceAll(marked, "|", "")) {
