@@ -215,7 +215,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 			return nil
 		}
 		p.options.rememberDirectory()
-		if err := p.handOverTrial(ctx); err != nil {
+		if err := p.handOverDefault(ctx); err != nil {
 			return err
 		}
 	} else if p.compared != (chain.Hash{}) {

@@ -241,7 +241,7 @@ func (c *cli) joinChain(ctx context.Context, to destination) error {
 		if params, err = to.prepare(o); err != nil {
 			return err
 		}
-		if err := c.handOverTrial(ctx); err != nil {
+		if err := c.handOverDefault(ctx); err != nil {
 			return err
 		}
 	} else if to.rejoin != nil {

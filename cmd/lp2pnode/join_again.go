@@ -32,12 +32,7 @@ const (
 // fails, the node starts with what it has.
 func (c *cli) rejoin(ctx context.Context, token invite.Token) {
 	o := c.options
-	isMember := false
-	for _, name := range []string{"members.json", "group.json"} {
-		_, err := os.Stat(filepath.Join(o.node.DataDir, name))
-		isMember = isMember || err == nil
-	}
-	if !isMember || strings.Contains(usedInvitations(o.node.DataDir), invitationHash(token)) || o.checkUnlocked() != nil {
+	if !hasMemberList(o.node.DataDir) || strings.Contains(usedInvitations(o.node.DataDir), invitationHash(token)) || o.checkUnlocked() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, rejoinTimeout)

@@ -13,6 +13,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -37,7 +39,13 @@ func describeChain(dir string) localChain {
 	return localChain{
 		Dir: dir, Exists: hasChain(dir), ID: params.ChainID, Genesis: genesis,
 		IsTrial: hasTrialName(params.ChainID), HasEnded: ending.ReadMarker(dir) != nil, HasKeys: hasKeys(dir),
+		IsOpen: genesis != chain.Hash{} && openchain.IsOpen(params) && !hasMemberList(dir),
 	}
+}
+
+// hasMemberList reports whether the node of a data directory admits only members, whatever its genesis file says.
+func hasMemberList(dir string) bool {
+	return exists(filepath.Join(dir, datadir.MembersName)) || exists(filepath.Join(dir, datadir.GroupName))
 }
 
 // chainIn returns the chain of a data directory, or nothing if it has none.
@@ -128,14 +136,14 @@ func indexOfDir(chains []localChain, dir string) int {
 	return slices.IndexFunc(chains, func(one localChain) bool { return userdir.Same(one.Dir, dir) })
 }
 
-// choice returns what the user has chosen, or else the chain to which the trial has handed over.
+// choice returns what the user has chosen, or else the chain to which the default directory has handed over.
 func (e environment) choice() (userdir.Choice, error) {
 	choice, err := userdir.ReadChoice(userdir.ChoiceFile(e.get))
 	if err != nil || choice.Dir != "" {
 		return choice, err
 	}
 	dir := userdir.HandedOverTo(e.dataDir())
-	if dir != "" && hasChain(dir) && describeChain(e.dataDir()).IsTrial {
+	if dir != "" && hasChain(dir) && describeChain(dir).Supersedes(describeChain(e.dataDir())) {
 		choice.Dir = dir
 		choice.IsImplied = true
 	}

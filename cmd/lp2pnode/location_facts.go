@@ -90,7 +90,7 @@ func (f *machineFacts) known(dir string) *localChain {
 // addTargets marks the directories of earlier runs, and adds the places up to the first free one beside the
 // default directory. That one may have been emptied since an earlier run, so it does not end the search.
 func (f *machineFacts) addTargets(to target) {
-	f.Default.IsInUse = f.Default.IsTrial && checkUnlocked(f.Default.Dir) != nil
+	f.Default.IsInUse = f.Default.Exists && checkUnlocked(f.Default.Dir) != nil
 	for i, one := range f.Others {
 		f.Others[i].IsTarget = to.matches(one.Dir)
 		f.Others[i].IsInUse = f.Others[i].IsTarget && checkUnlocked(one.Dir) != nil

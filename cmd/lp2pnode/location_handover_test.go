@@ -51,7 +51,7 @@ func TestHandoverEnds(t *testing.T) {
 }
 
 // An earlier release leaves the file in place when it replaces the trial.
-func TestOnlyATrialHandsOver(t *testing.T) {
+func TestHandoverToAnOpenChainHoldsOnlyForATrial(t *testing.T) {
 	d, usual, ledger := newHomeAfterHandover(t)
 	putChain(t, ledger, "union")
 	putChain(t, usual, "lab")

@@ -39,7 +39,7 @@ func TestTrialHandsOverOnlyOnATerminal(t *testing.T) {
 	types(joinFirst, `(?s)Your default is now chain first .*`+startCommand, "first")
 	types(joinFirst, startCommand, "first")
 
-	t.Log("a second chain does not displace the first, even if a time-out has chosen the trial")
+	t.Log("a second open chain does not displace the first, even if a time-out has chosen the trial")
 	user.output("touch " + defaultData + "/provisional.txt")
 	types(joinSecond, startCommand, "first")
 	user.output("rm " + defaultData + "/provisional.txt")

@@ -9,25 +9,25 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// handoverName is the file with the path of the directory that has taken the trial's place as the default. It lies
-// in the trial's own directory, so that a reset of the trial ends the handover.
+// handoverName is the file with the path of the directory that has taken the default directory's place. It lies
+// in the default directory itself, so that a reset of the trial ends the handover.
 const handoverName = "default.txt"
 
-// HandOver notes in the trial's directory that another directory is the default.
-func HandOver(trialDir, dir string) error {
+// HandOver notes in the default directory that another directory takes its place.
+func HandOver(defaultDir, dir string) error {
 	if !fitsList(dir) {
 		return errUnfitPath(dir)
 	}
-	return safefile.Replace(safefile.OS{}, filepath.Join(trialDir, handoverName), fmt.Appendln(nil, dir))
+	return safefile.Replace(safefile.OS{}, filepath.Join(defaultDir, handoverName), fmt.Appendln(nil, dir))
 }
 
 // HandedOverTo returns the directory that HandOver has noted, which may have vanished since. It returns "" unless
 // the file names exactly one directory.
-func HandedOverTo(trialDir string) string {
-	if trialDir == "" {
+func HandedOverTo(defaultDir string) string {
+	if defaultDir == "" {
 		return ""
 	}
-	dirs := readList(filepath.Join(trialDir, handoverName))
+	dirs := readList(filepath.Join(defaultDir, handoverName))
 	if len(dirs) != 1 {
 		return ""
 	}
@@ -35,11 +35,11 @@ func HandedOverTo(trialDir string) string {
 }
 
 // EndHandover undoes HandOver, if there has been one.
-func EndHandover(trialDir string) error {
-	if trialDir == "" || !exists(trialDir, handoverName) {
+func EndHandover(defaultDir string) error {
+	if defaultDir == "" || !exists(defaultDir, handoverName) {
 		return nil
 	}
-	if err := os.Remove(filepath.Join(trialDir, handoverName)); !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(filepath.Join(defaultDir, handoverName)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -34,6 +34,7 @@ func newChain(dir, id string, words []string) Chain {
 		c.ID = id
 		c.Genesis = sha256.Sum256([]byte(id))
 		c.IsTrial = id == "lan"
+		c.IsOpen = c.IsTrial || slices.Contains(words, "open")
 	}
 	return c
 }
@@ -160,8 +161,15 @@ func describe(f Facts, p Purpose) string {
 		add("from the", string(d.Origin))
 		add("offers", dirsOf(d.Others))
 	}
-	if d.MayHandOver {
-		add("the trial", "may hand over")
+	isNewDirectory := f.NamesDir || !f.knows(Chain{Dir: cmp.Or(d.Dir, f.Default.Dir)})
+	if p == Join && isNewDirectory {
+		var successors []string
+		for _, kind := range []string{"lan", "open", "permissioned"} {
+			if f.HandsOverTo(newChain(d.Dir, kind, []string{kind})) {
+				successors = append(successors, kind)
+			}
+		}
+		add("becomes the default if", strings.Join(successors, " or "))
 	}
 	return strings.Join(parts, "; ")
 }

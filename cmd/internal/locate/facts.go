@@ -30,13 +30,20 @@ type Chain struct {
 	Genesis chain.Hash
 
 	IsTrial  bool // it is the built-in chain, or a variant that has kept its name
+	IsOpen   bool // its genesis file is readable, and neither that nor a member list makes it permissioned
 	HasEnded bool
 	HasKeys  bool // the directory has signing keys
 	IsBeside bool // the directory has a name like those that found and join choose
 
 	// Only Join needs these two.
 	IsTarget bool // an earlier run of the command has prepared the directory
-	IsInUse  bool // it is a target or the trial in the default directory, and a node uses it
+	IsInUse  bool // it is a target or the default directory, and a node uses it
+}
+
+// Supersedes reports whether a chain may take the place of another as the default. An open chain supersedes
+// only the trial, and a permissioned one also supersedes open chains.
+func (c Chain) Supersedes(other Chain) bool {
+	return !c.IsTrial && (other.IsTrial || other.IsOpen && !c.IsOpen)
 }
 
 // Node is a node of this machine that has answered. Its Dir is "" if it reports none.
@@ -70,7 +77,7 @@ type Facts struct {
 
 	Chosen     *Chain // the directory that the user has chosen, which may have vanished, or nil
 	ChoseEnded bool   // its ledger had ended when the user chose it
-	IsImplied  bool   // the trial has handed over to it, so the choice gives way to any other node
+	IsImplied  bool   // the default directory has handed over to it, so the choice gives way to any other node
 
 	Answer    Answer
 	AtAddress *Node  // the node that has described itself at the API address, or nil
@@ -144,12 +151,13 @@ func (f Facts) meansOtherNode() bool {
 	return f.NamesAPI || f.Answer == Silence || slices.ContainsFunc(f.Running, isOther)
 }
 
-// hasOnlyStoppedTrial reports whether a plain start runs a stopped trial that the user has not chosen, and the
-// machine has no other chain.
-func (f Facts) hasOnlyStoppedTrial() bool {
-	isStoppedTrial := f.Default.IsTrial && !f.Default.IsInUse
-	hasOtherChain := slices.ContainsFunc(f.Others, func(c Chain) bool { return !c.IsTrial })
-	return isStoppedTrial && f.Chosen == nil && !hasOtherChain
+// HandsOverTo reports whether the chain that Join has created may become the default. It has to supersede every chain
+// that the machine had before, the user must have chosen none, and the default directory's node must be stopped.
+func (f Facts) HandsOverTo(created Chain) bool {
+	hasStoppedDefault := f.Default.Exists && !f.Default.IsInUse
+	hasUserChosen := f.NamesDir || f.Chosen != nil && !f.IsImplied
+	hasRival := slices.ContainsFunc(f.Chains(), func(c Chain) bool { return !created.Supersedes(c) })
+	return hasStoppedDefault && !hasUserChosen && !hasRival
 }
 
 // usual returns the directory that a plain start runs.

@@ -3,7 +3,7 @@
 //  1. A directory that the user has named is used as it is.
 //  2. A command that brings its own chain takes that chain's directory, or else a free one.
 //  3. A directory that the user has chosen counts as named, until its ledger ends and has a successor.
-//     The first chain beside the trial counts as chosen once the trial has handed over, but gives way to other nodes.
+//     A new chain to which the default directory has handed over counts as chosen, but gives way to other nodes.
 //  4. A node starts in the default directory.
 //  5. Other commands follow the running node, but never that of an ended ledger in place of its successor.
 //  6. Without such a node they take the default directory, unless another chain outranks the one there.
@@ -71,8 +71,6 @@ type Decision struct {
 
 	Usual  Chain   // the directory that a plain start runs
 	Others []Chain // the chains that the command offers instead
-
-	MayHandOver bool // Join creates the first chain beside the trial, which may take its place as the default
 }
 
 // Decide returns the decision for a command.
@@ -135,7 +133,6 @@ func (d *Decision) place(f Facts) {
 		place = stopped[0]
 	}
 	d.Others = filter(d.Others, func(c Chain) bool { return c.Dir != place.Dir })
-	d.MayHandOver = !place.Exists && f.hasOnlyStoppedTrial()
 	switch {
 	case place.Dir != d.Usual.Dir:
 		d.use(place.Dir, FromCommand)

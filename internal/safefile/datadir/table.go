@@ -99,7 +99,7 @@ var Table = []Entry{
 	{CatchUpName, OfChain, InNoBackup, "The height that the node has yet to reach."},
 	{LastSnapshotName, OfChain, InNoBackup, "Its time is that of the last snapshot."},
 	{LastBackupName, OfChain, InNoBackup, "Its time is that of the last backup that the nightly job has stored."},
-	{"default.txt", OfChain, InNoBackup, "The directory that has taken the place of this trial as your default."},
+	{"default.txt", OfChain, InNoBackup, "The directory that has taken the place of this one as your default."},
 	{ManifestName, OfChain, InEveryBackup, "The description of a backup, or of the one from which the chain comes."},
 	{DatabaseName, OfChain, InEveryBackup, "The store, with all blocks, certificates, recoveries and pending transactions."},
 	{GenesisName, OfChain, InEveryBackup, "The genesis file."},
