@@ -12,10 +12,10 @@ import (
 )
 
 // firstHour are the pages that TestFirstHourInOneHome follows.
-var firstHour = []string{"README.md", "docs/first-network.md", "docs/consortium.md", "docs/faq.md"}
+var firstHour = []string{"README.md", "docs/first-network.md", ownChainPage, "docs/consortium.md", "docs/faq.md"}
 
 // TestFirstHourInOneHome follows the pages in the order in which people read them. Each machine keeps
-// its home directory, so north and east found the ledger beside their trial chains.
+// its home directory, so north and east found the ledger beside their trials and other open chains.
 func TestFirstHourInOneHome(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
@@ -36,6 +36,8 @@ func TestFirstHourInOneHome(t *testing.T) {
 	r.stop()
 
 	u := &tutorial{manual: &manual{t: t, values: map[string]string{}, typed: map[string]bool{}}}
+	u.visitCluster(north, east)
+	r.followOwnChain()
 	u.all = []*party{north, east, loopbackParty(t, "south", t.TempDir()), loopbackParty(t, "west", t.TempDir())}
 	for _, c := range documentedCommands(t, "README.md") {
 		if regexp.MustCompile(`^lp2pnode (found|join) `).MatchString(c.line) && !slices.Contains(u.commands("consortium"), c.line) {
@@ -92,13 +94,34 @@ func (u *tutorial) findDirectory(p *party) string {
 	return found[1]
 }
 
+// visitCluster lets the cluster's own machine and another one join the miners, whose chain then is their default. One
+// node with the miners' parameters stands in for the containers.
+func (u *tutorial) visitCluster(host, other *party) {
+	cluster := newParty(u.t, "the cluster", u.t.TempDir(), "LP2P_API=off", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9480")
+	cluster.output("lp2pnode genesis new miners.json --chain-id miners --interval 5s --difficulty 30000")
+	cluster.begin("lp2pnode --genesis miners.json --max-hashrate 2000", false)
+	cluster.sees("/tcp/9480")
+	host.begin(u.line("first-network", "^lp2pnode join 127.0.0.1:9480"), true)
+	other.begin(strings.Replace(u.line("first-network", "^lp2pnode join 192.0.2.7:9480"), "192.0.2.7", "127.0.0.1", 1), true)
+	for _, p := range []*party{host, other} {
+		p.sees(`(?s)Your default is now chain miners .*To see the chain`)
+		p.killCommand()
+	}
+	cluster.killCommand()
+}
+
 // useLedger types the steps after the founding on north, and returns its data directory.
 func (u *tutorial) useLedger() string {
 	north := u.all[0]
 	for _, p := range u.all {
 		p.sees(writerOnScreen)
 	}
-	north.sees(`(?s)Your default is now chain union .*lp2pnode --data-dir \S+-union.*--receipt FILE.json\r?\n`)
+	for _, p := range u.all[:2] {
+		if !regexp.MustCompile(`Your default is now chain union .*chain use miners\.`).MatchString(p.screen.String()) {
+			u.t.Fatalf("the ledger has not replaced the miners as the default of %s", p.name)
+		}
+	}
+	north.sees(`(?s)lp2pnode --data-dir \S+-union.*--receipt FILE.json\r?\n`)
 	u.types(north, "validator list", "west")
 	u.types(north, "^lp2pnode status$", "chain +union")
 	u.types(north, "record report.pdf", "from +north")
@@ -114,7 +137,7 @@ func (u *tutorial) useLedger() string {
 	return ledger
 }
 
-// requireLedgerAsDefault restarts all machines with the README's plain command.
+// requireLedgerAsDefault kills all nodes, restarts them with the README's plain command, and finds north's validator voting.
 func (u *tutorial) requireLedgerAsDefault() {
 	north := u.all[0]
 	for _, p := range u.all {
@@ -125,12 +148,13 @@ func (u *tutorial) requireLedgerAsDefault() {
 		p.sees(`(?s)chain +union .*To see the chain`)
 	}
 	u.types(north, "^lp2pnode status$", "chain +union")
+	north.until("lp2pnode validator list", `north +1 of 4 +this node +\d+s ago`)
 }
 
 // requireClearChoices undoes the handover, stops north's validator, and tries commands that could mean either chain.
 func (u *tutorial) requireClearChoices(ledger string) {
 	north, flag := u.all[0], "--data-dir "+regexp.QuoteMeta(ledger)
-	north.output("lp2pnode chain use --none")
+	north.output("lp2pnode chain use --none && lp2pnode chain forget miners && lp2pnode chain forget sensors")
 	north.says("lp2pnode doctor || true", 0, "^Using chain union in ") // it may report a problem of this machine
 	north.killCommand()                                                // which leaves node.json behind
 	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")

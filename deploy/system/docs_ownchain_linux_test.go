@@ -5,21 +5,15 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 const ownChainPage = "docs/own-chain.md"
 
-func TestChainOfYourOwnAsWritten(t *testing.T) {
-	tier.Need(t, tier.Processes)
-	t.Parallel()
-	if !ownNetwork(t) {
-		return
-	}
-	r := newReader(t)
+// followOwnChain follows the tutorial with its program, and stops both nodes.
+func (r *reader) followOwnChain() {
+	t := r.t
 	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", r.dir, "../../examples/ownrule")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -40,7 +34,7 @@ func TestChainOfYourOwnAsWritten(t *testing.T) {
 			if err := program.Start(); err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { _ = program.Wait() }) // The end of the test kills it.
+			r.peer = program
 			await(`(?s)block 1 has 20.5 C\n.*refused: block \w+: rule own: .*"warm" is not a temperature`)
 		case strings.Contains(c.line, "ADDRESS"):
 			r.node = r.launch(strings.Replace(c.line, "ADDRESS", await(`/ip4/\S+/p2p/\w+`), 1))
