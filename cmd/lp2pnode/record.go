@@ -114,19 +114,21 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	case result.Kept:
 		return r.showKept(ctx, result)
 	}
-	tx, unsent := r.conclude(ctx, result.Sent)
-	err = cmp.Or(unsent, err)
+	isSent := result.Transaction != nil && result.State != client.SendRefused
 	if jobCode(result.Warning) == job.CodeRenewed {
 		r.warn(result.Warning)
-	} else if tx != nil && tx.Reused {
+	} else if isSent && result.Reused && !isInterrupt(ctx, err) {
 		fmt.Fprintln(r.err, "Your key has sent this file before.", r.howToRecordAgain(ctx))
 	}
 	if jobCode(result.Warning) == job.CodeSuperseded {
 		fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 	}
-	if r.receipt == "" && r.proof.target == "" || tx == nil {
-		return r.showSent(tx, err)
+	if r.receipt == "" && r.proof.target == "" || !isSent {
+		tx, unsent := r.conclude(ctx, result.Sent)
+		return r.showSent(tx, cmp.Or(unsent, err))
 	}
+	tx := r.newSent(result.Sent)
+	err = cmp.Or(result.Err, err)
 	if !r.json {
 		err = cmp.Or(err, show(r.cli, printSent)(tx, nil))
 	}
@@ -137,8 +139,7 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	if client.CodeOf(err) == client.CodeReceiptTooLarge { // no later request gets one
 		return err
 	} else if err != nil {
-		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s%s%s\n\n", tx.ID, r.receiptFlags(), r.nodeFlags())
-		return err
+		return r.concludeWithoutReceipt(ctx, result.Sent, err)
 	}
 	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
 	tx.Receipt.recorded = readableAgain(o.Path)
@@ -146,6 +147,21 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 		return err
 	}
 	return show(r.cli, func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
+}
+
+// concludeWithoutReceipt is conclude for a record whose receipt is missing because of err. It advises the command receipt
+// only if the node has the record, because that command does not send it.
+func (r *recorder) concludeWithoutReceipt(ctx context.Context, s client.Sent, err error) error {
+	later := fmt.Sprintf("lp2pnode receipt %s%s%s", s.Transaction.ID(), r.receiptFlags(), r.nodeFlags())
+	switch {
+	case s.Err == nil || s.State == client.SendRecorded:
+		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    %s\n\n", later)
+	case s.State == client.SendPending && isInterrupt(ctx, err):
+		fmt.Fprintf(r.err, "Interrupted. The outcome is not known yet. The node has the record, so you can get its receipt later:\n\n    %s\n\n", later)
+	default:
+		_, err = r.conclude(ctx, s)
+	}
+	return err
 }
 
 func (r *recorder) warn(why error) { fmt.Fprintln(r.err, "warning: "+printable(oneLine(why))) }
@@ -217,9 +233,13 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 	if revoked.n > 0 && errors.Is(err, client.ErrRevoked) {
 		err = nil
 	}
-	return errors.Join(err, revoked.err("transaction"), show(r.cli, func(out *printer, list []*sent) {
+	shown := show(r.cli, func(out *printer, list []*sent) {
 		for _, tx := range list {
 			out.row(tx.ID, tx.State)
 		}
-	})(list, nil))
+	})(list, nil)
+	if isInterrupt(ctx, err) {
+		err = r.repeatToContinue(ctx, err)
+	}
+	return errors.Join(err, revoked.err("transaction"), shown)
 }

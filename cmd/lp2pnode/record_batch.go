@@ -68,6 +68,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	line.end()
 	switch code := jobCode(err); {
 	case r.batch.log.stopped(ctx, err):
+		line.note(r.batch.log.summary(r.receipt, result))
 		return nil
 	case result != nil && (err == nil || code == job.CodeIncomplete):
 		return cmp.Or(r.showBatch(ctx, result, thing, o.Path), err)

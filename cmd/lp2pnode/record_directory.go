@@ -60,7 +60,7 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 		return err
 	}
 	shown := show(r.cli, printRecorded)(report.listed, nil)
-	report.summarize(r.planned)
+	report.summarize(r.planned, isInterrupt(ctx, err))
 	if jobCode(err) == job.CodeIncomplete {
 		err = cmp.Or(report.revoked.err("file"), fmt.Errorf("%w: see the lines that begin with \"left out\"", err))
 	}
@@ -109,7 +109,7 @@ func (d *directoryReport) sentBefore() (n int) {
 }
 
 // summarize prints the counts, and what is left to do.
-func (d *directoryReport) summarize(entries int) {
+func (d *directoryReport) summarize(entries int, isInterrupted bool) {
 	for _, f := range d.listed {
 		if f.State == client.SendPending && d.recorded > 0 {
 			d.line.note(fmt.Sprintf("pending %q", f.File))
@@ -117,7 +117,7 @@ func (d *directoryReport) summarize(entries int) {
 	}
 	unknown := entries - len(d.listed) - d.skipped - d.failed
 	d.line.note(fmt.Sprintf("%d recorded, %d pending, %d left out", d.recorded, d.pending, d.skipped+d.failed))
-	if reused := d.sentBefore(); reused > 0 && d.revoked.n == 0 {
+	if reused := d.sentBefore(); reused > 0 && d.revoked.n == 0 && !isInterrupted {
 		d.line.note(fmt.Sprintf("Your key has sent %s before. Pass --again only if you want every file recorded once more.", count(reused, "file")))
 	}
 	switch {
@@ -129,6 +129,8 @@ func (d *directoryReport) summarize(entries int) {
 		if d.failed > 0 && d.revoked.n == 0 {
 			d.line.note("For each file that is left out, run " + d.single)
 		}
+	case isInterrupted:
+		d.line.note(interruptedRepeatText)
 	case unknown > 0:
 		d.line.note(fmt.Sprintf("The outcome of %s is not known yet. To continue, repeat the command.", count(unknown, "other file")))
 	case d.pending > 0:

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -19,6 +20,8 @@ type logFlags struct {
 	follow, finished bool
 	rotated          string
 	every            time.Duration
+
+	endedLogs, endedLines uint64 // of the receipt files that --follow has finished since the start
 }
 
 func (l *logFlags) addFlags(cmd *cobra.Command) {
@@ -61,6 +64,8 @@ func (l *logFlags) apply(o *archive.Options, note func(string)) {
 	}
 	o.Rotated = func(receiptFile string, lines uint64) {
 		if lines > 0 {
+			l.endedLogs++
+			l.endedLines += lines
 			note(fmt.Sprintf("The log has ended after %s. Its receipt file is now %s.", count(lines, "line"), receiptFile))
 		} else {
 			note("The receipt file is now " + receiptFile + ".")
@@ -70,7 +75,27 @@ func (l *logFlags) apply(o *archive.Options, note func(string)) {
 
 // stopped reports whether a signal has ended --follow, which is its usual end.
 func (l *logFlags) stopped(ctx context.Context, err error) bool {
-	return l.follow && ctx.Err() != nil && errors.Is(err, context.Canceled)
+	return l.follow && isInterrupt(ctx, err)
+}
+
+// summary says what --follow has recorded when a signal ends it. result is that of the present receipt file, or nil.
+func (l *logFlags) summary(receiptFile string, result *job.Result) string {
+	text := "Stopped. "
+	if l.endedLogs > 0 {
+		text += fmt.Sprintf("This run has finished %s with %s. ", count(l.endedLogs, "earlier log"), count(l.endedLines, "line"))
+	}
+	if result == nil || result.Items == 0 {
+		return text + "No line was added to " + receiptFile + "."
+	}
+	text += fmt.Sprintf("%s has %s (%d new)", receiptFile, count(result.Items, "line"), result.New)
+	var last record.Batch
+	if result.Receipt != nil {
+		last, _ = record.ParseBatch(result.Receipt.Transaction.Data) // The receipt of a log is always that of a batch.
+	}
+	if proved := last.After + last.Lines; proved < result.Items {
+		return text + fmt.Sprintf(", but no receipt yet from line %d on. To continue, repeat the command.", proved+1)
+	}
+	return text + ", and every line is recorded."
 }
 
 // salvageLine returns the proof of a line in spite of why, if that is damage in another batch.

@@ -17,7 +17,7 @@ func TestFilesOfARevokedKeyGetOneReason(t *testing.T) {
 		report.leaveOut(fmt.Sprint(i), &client.RevokedError{Why: errors.New("it is retired")})
 	}
 	report.leaveOut("other", errors.New("unreadable"))
-	report.summarize(4)
+	report.summarize(4, false)
 	err := report.revoked.err("file")
 	if want := "3 files could not be recorded, because the key may no longer write: it is retired"; err == nil || err.Error() != want {
 		t.Errorf("want %q, got %v", want, err)

@@ -116,7 +116,8 @@ func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
 	return s.conclude(ctx, results[0]) // it has the error
 }
 
-// conclude adds to the error of a result what the user can do.
+// conclude adds to the error of a result what the user can do. After an interrupt, whose error is not printed, it
+// prints that advice.
 func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err error) {
 	if r.Transaction != nil {
 		tx = s.newSent(r)
@@ -127,23 +128,42 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 	case r.State == client.SendRefused:
 		return nil, s.nothingSent(ctx, s.explainBalance(ctx, r.Err))
 	case r.State == client.SendRecorded, r.Transaction == nil && !client.MayPass(r.Err): // repeating would not help
-		err = r.Err
+		return tx, r.Err
 	case s.once:
-		err = fmt.Errorf("%w; to continue, repeat the command", r.Err)
+		return tx, s.repeatToContinue(ctx, r.Err)
 	case r.Transaction.To == "":
-		err = fmt.Errorf("%w; it may still reach the chain, so do not send it again, but run %s", r.Err, s.resumeCommand(tx.ID.String()))
-	default:
-		err = fmt.Errorf("%w; it may still reach the chain, see lp2pnode tx %s%s", r.Err, tx.ID, s.keys.nodeFlags())
+		return tx, s.continueWith(ctx, r.Err, s.resumeCommand(tx.ID.String()))
 	}
-	if ctx.Err() != nil { // the error of an interrupted command is not printed
-		fmt.Fprintln(s.keys.err, printable(err.Error()))
+	return tx, s.continueWith(ctx, r.Err, fmt.Sprintf("lp2pnode tx %s%s", tx.ID, s.keys.nodeFlags()))
+}
+
+const interruptedRepeatText = "Interrupted. The outcome is not known yet. To continue, repeat the command."
+
+// repeatToContinue adds to the error of an unknown outcome that the command is safe to repeat.
+func (s *sender) repeatToContinue(ctx context.Context, err error) error {
+	if isInterrupt(ctx, err) {
+		fmt.Fprintln(s.keys.err, interruptedRepeatText)
 	}
-	return tx, err
+	return fmt.Errorf("%w; to continue, repeat the command", err)
+}
+
+// continueWith adds to the error of an unknown outcome the command to run, because repeating would send a second transaction.
+func (s *sender) continueWith(ctx context.Context, err error, command string) error {
+	if isInterrupt(ctx, err) {
+		fmt.Fprintf(s.keys.err, "Interrupted. The outcome is not known yet. The transaction may still reach the chain, "+
+			"so do not send it again, but run:\n\n    %s\n\n", printable(command))
+	}
+	return fmt.Errorf("%w; it may still reach the chain, so do not send it again, but run %s", err, command)
+}
+
+// isInterrupt reports whether a signal has caused an error. A command that ends with such an error prints none.
+func isInterrupt(ctx context.Context, err error) bool {
+	return ctx.Err() != nil && errors.Is(err, context.Canceled)
 }
 
 // nothingSent returns err. After an interrupt, whose error is not printed, it says that nothing is left.
 func (s *sender) nothingSent(ctx context.Context, err error) error {
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+	if isInterrupt(ctx, err) {
 		fmt.Fprintln(s.keys.err, "Interrupted. Nothing was sent.")
 	}
 	return err
