@@ -38,29 +38,25 @@ func (c *Connector) entryOf(id peer.ID) *entryState {
 // skipRefused postpones a peer that the network does not allow to dial, and records why.
 func (c *Connector) skipRefused(p *knownPeer, now time.Time) {
 	p.due = now.Add(shortWait)
-	p.problem, p.fix = c.explainRefusal(p)
+	p.problem = "it is banned, or follows another chain"
+	p.fix = refusedFix
+	if c.cfg.ExplainRefusal != nil {
+		p.problem, p.fix = c.cfg.ExplainRefusal(p.ID, c.addressOf(p))
+	}
 	if e := c.entryOf(p.ID); e != nil {
 		e.outage.note(failure{unusable, p.problem, p.fix}, now)
 		c.warn(e, now) // The refusal is this node's own, so waiting would not end it.
 	}
 }
 
-// explainRefusal says why the network does not allow to dial a peer, and what the user can do.
-func (c *Connector) explainRefusal(p *knownPeer) (problem, fix string) {
-	if c.cfg.ExplainRefusal != nil {
-		return c.cfg.ExplainRefusal(p.ID, c.addressOf(p))
-	}
-	return "it is banned, or follows another chain", refusedFix
-}
-
 // noteRefusals replaces the errors of earlier dials for the absent peers that this node now refuses. Until a peer is
 // due again, the reports would otherwise blame the network for this node's own decision.
-func (c *Connector) noteRefusals() {
+func (c *Connector) noteRefusals(now time.Time) {
 	for _, p := range c.book.peers {
 		wasRefused := p.isRefused
 		p.isRefused = p.isAbsent() && c.cfg.Network.Banned(p.ID)
 		if p.isRefused && !wasRefused {
-			p.problem, p.fix = c.explainRefusal(p)
+			c.skipRefused(p, now)
 		}
 	}
 }
