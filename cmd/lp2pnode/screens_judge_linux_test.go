@@ -280,6 +280,9 @@ func (j *screenJudge) checkEdges(line string) {
 	if at := strings.Index(line, `{"`); at >= 0 {
 		unbreakable = append(unbreakable, []int{at, at + jsonLength(line[at:])})
 	}
+	if value, isSetting := strings.CutPrefix(line, "value    "); isSetting && json.Valid([]byte(value)) { // as config shows it
+		unbreakable = append(unbreakable, []int{len(line) - len(value), len(line)})
+	}
 	for edge := screenColumns; edge < uniseg.StringWidth(line); edge += screenColumns {
 		hasEdge := func(span []int) bool {
 			return uniseg.StringWidth(line[:span[0]]) < edge && edge < uniseg.StringWidth(line[:span[1]])

@@ -42,18 +42,18 @@ func split(text string) []piece {
 		words = append(words, piece{gap: match[1], text: match[2]})
 	}
 	for len(words) > 0 {
-		n := wordsToCopy(words)
-		if n == 1 {
-			pieces = append(pieces, splitWide(words[0])...)
-		} else {
+		if n := wordsToCopy(words); n > 0 {
 			pieces = append(pieces, joined(words[:n]))
+			words = words[n:]
+		} else {
+			pieces = append(pieces, splitWide(words[0])...)
+			words = words[1:]
 		}
-		words = words[n:]
 	}
 	return pieces
 }
 
-// wordsToCopy returns how many of the first words a reader may want to copy together, and at least 1. Many texts come from
+// wordsToCopy returns how many of the first words a reader may want to copy together, or 0 for prose. Many texts come from
 // a node as plain sentences, so this is a guess. It rather takes too many words, which only makes a line end early.
 func wordsToCopy(words []piece) int {
 	switch first := words[0].text; {
@@ -63,8 +63,10 @@ func wordsToCopy(words []piece) int {
 		return wordsOfCommand(words)
 	case flagWord.MatchString(first): // Its value may follow.
 		return min(2, len(words))
+	case pathWord.MatchString(first):
+		return 1
 	}
-	return 1
+	return 0
 }
 
 func isProgram(word string) bool { return slices.Contains(programs, strings.TrimLeft(word, "(`")) }
@@ -114,9 +116,9 @@ func joined(words []piece) piece {
 }
 
 // splitWide divides a long word after its wide characters, as far as Unicode allows a line to end there, because Chinese and
-// Japanese have no spaces. A path or a URL stays whole, and so does a word that fits every column, such as a name.
+// Japanese have no spaces. A word that fits every column, such as a name, stays whole.
 func splitWide(w piece) []piece {
-	if cells(w.text) <= minRoom || pathWord.MatchString(w.text) {
+	if cells(w.text) <= minRoom {
 		return []piece{w}
 	}
 	var pieces []piece

@@ -17,6 +17,7 @@ func TestALineNeverEndsInsideWhatIsCopied(t *testing.T) {
 		"pass| --listen /ip4/0.0.0.0/tcp/1| or| --ephemeral",
 		"pass| --ready,| and| wait",
 		`want| {"name":"a b","list":["c d"]},| got| nothing`,
+		`{"name":"北京节点北京节点北京节点"}`,
 		`{"cut":"off| here…`,
 		"run| lp2pnode expel 12D3KooW on| the| owner",
 		"sudo -u lp2pnode lp2pnode organisation replace-key north| first",
