@@ -128,9 +128,13 @@ func (r *forkReport) whyTheBestWins(sides [][]client.BlockInfo) (text string) {
 		}
 	}
 	var ruledOut, lighter, equal int
+	isRuledOut := map[chain.Hash]bool{}
+	for _, b := range r.Blocks { // Parents come first.
+		isRuledOut[b.Hash] = !b.Best && (b.Height <= r.final.Height || isRuledOut[b.Parent])
+	}
 	for _, side := range sides {
 		switch work := side[len(side)-1].Work.Cmp(tip.Work); {
-		case side[0].Height <= r.final.Height:
+		case isRuledOut[side[0].Hash]:
 			ruledOut++
 		case work < 0:
 			lighter++

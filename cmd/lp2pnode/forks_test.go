@@ -65,6 +65,11 @@ func TestForksSaysWhatHasDecidedAndWhereABranchBegins(t *testing.T) {
 			5,
 			`6\. Finality has ruled out 1 of them\. The best chain has more work than 1 of them\.\n`,
 		},
+		"nested": {
+			[]client.BlockInfo{first, block(5, 'b', 'A', 50), tip, block(6, 'c', 'b', 60), block(6, 'd', 'b', 60)},
+			5,
+			`6\. The validators have finalized [^.]*\.\n`,
+		},
 		"neither":          {[]client.BlockInfo{first, tip, block(6, 'c', 'B', 99)}, 5, `and 6\.\n`},
 		"at the edge":      {[]client.BlockInfo{first, block(5, 'b', 'A', 50), tip}, 0, `\nblock 4 +1 block .* M "anna"\n`},
 		"beyond the edge":  {[]client.BlockInfo{first, block(5, 'b', 'a', 50), tip}, 0, `\nblock 4 or earlier +at least 1 block `},

@@ -107,7 +107,7 @@ var sentences = map[string]struct {
 	"mined":             {screen.Green, "mined block $height\t$hash\t$took"},
 	"produced block":    {screen.Green, "produced block $height\t$hash"},
 	"adopted":           {screen.Cyan, "received block $height\t$hash\tby $miner\tvia $peer\t$quote"},
-	"synced":            {screen.Cyan, "caught up to block $height\t$blocks blocks from $peer in $took"},
+	"synced":            {screen.Cyan, "synced to block $height\t$blocks blocks from $peer in $took"},
 	"reorg":             {screen.Magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added\tby $miner\t$quote"},
 	"peer connected":    {"", "peer connected\t$id\t$agent\t$found"},
 	"peer disconnected": {"", "peer disconnected\t$peer\tafter $after\t$why"},

@@ -83,7 +83,7 @@ func TestTerminalLogNamesOnlyThisNodeAndConnectedPeers(t *testing.T) {
 	receive(bob, "")
 
 	const want = `peer connected              …oaMtimQ5  lp2pnode/1 anna  found by mDNS
-caught up to block 6        5 blocks from anna in 1 s
+synced to block 6           5 blocks from anna in 1 s
 received block 7            by anna  via bob
 received block 7            by anna  via bob  "20.5 C"
 received block 7            by desk  via bob  "bob"

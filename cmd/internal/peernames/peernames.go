@@ -7,6 +7,9 @@ package peernames
 
 import (
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
@@ -14,17 +17,18 @@ import (
 // Names has the name of each known node by its peer id, which is also its address as a miner. A name may be empty.
 type Names map[string]string
 
-// Add notes a node with its agent string, in which the name follows the version.
+// Add notes a node with its agent string, in which the name follows the version. Several spaces become one, so that a name
+// cannot pass for several columns.
 func (n Names) Add(id, agent string) {
 	_, name, _ := strings.Cut(agent, " ")
-	n[id] = strings.TrimSpace(name)
+	n[id] = strings.Join(strings.Fields(name), " ")
 }
 
 // Of returns the name of a node, or its full id if it has none. The end of the id follows a name that could be taken for
 // another node.
 func (n Names) Of(id string) string {
 	switch name := n[id]; {
-	case name == "":
+	case appearance(name) == "":
 		return id
 	case n.isAmbiguous(id):
 		return name + " (" + abbrev.Shorten(id) + ")"
@@ -37,19 +41,30 @@ func (n Names) Of(id string) string {
 const shownEnd = 8
 
 func (n Names) isAmbiguous(id string) bool {
-	name := n[id]
-	for _, markOfID := range []string{"…", "...", "12D3Koo"} {
+	name := appearance(n[id])
+	for _, markOfID := range []string{"...", "12D3Koo"} { // An ellipsis appears as three dots.
 		if strings.Contains(name, markOfID) {
 			return true
 		}
 	}
 	for other, otherName := range n {
 		imitates := strings.Contains(name, other[max(0, len(other)-shownEnd):])
-		if other != id && (imitates || strings.EqualFold(name, otherName)) {
+		if other != id && (imitates || strings.EqualFold(name, appearance(otherName))) {
 			return true
 		}
 	}
 	return false
+}
+
+// appearance returns a name without its invisible characters, and with one form for those that Unicode calls equivalent.
+func appearance(name string) string {
+	visible := strings.Map(func(c rune) rune {
+		if unicode.In(c, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
+			return -1
+		}
+		return c
+	}, name)
+	return strings.Join(strings.Fields(norm.NFKC.String(visible)), " ")
 }
 
 // Quote returns the text of a miner's block in quotation marks. It returns "" if there is no text, or if the text only

@@ -49,6 +49,12 @@ func TestARedrawnTextIsOneLine(t *testing.T) {
 	}
 }
 
+func TestAnEventInAFileKeepsItsSpaces(t *testing.T) {
+	if got := (Event{Columns: []string{"block 7", " a  text "}}).format(Terminal{}); !strings.HasSuffix(got, spaces(22)+"a  text \n") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestAnEventWrapsUnderItsTime(t *testing.T) {
 	e := Event{
 		At: time.Date(2027, 1, 2, 12, 3, 7, 0, time.UTC), Colour: Green,

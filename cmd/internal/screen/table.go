@@ -2,6 +2,7 @@ package screen
 
 import (
 	"bufio"
+	"encoding/json"
 	"io"
 	"iter"
 	"slices"
@@ -20,7 +21,8 @@ type Cell struct {
 }
 
 func (c Cell) pieces() []piece {
-	if c.IsWhole {
+	isJSON := strings.IndexAny(c.Text, "{[") == 0 && json.Valid([]byte(c.Text))
+	if c.IsWhole || isJSON {
 		return []piece{{text: c.Text}}
 	}
 	return split(c.Text)

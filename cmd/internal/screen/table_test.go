@@ -85,3 +85,17 @@ func TestAWholeCellIsNeverWrapped(t *testing.T) {
 		t.Errorf("with labels: want%s\ngot%s", want, got)
 	}
 }
+
+func TestJSONIsNeverWrapped(t *testing.T) {
+	for _, text := range []string{`{ "meter": "north hall, second floor" }`, `[1001, 1002, 1003, 1004, 1005, 1006]`} {
+		if got, want := written(t, Table{}, 30, row("data", text)), "\ndata  "+text+"\n"; got != want {
+			t.Errorf("want%s\ngot%s", want, got)
+		}
+	}
+}
+
+func TestALongLabelWithoutAValueTakesOneLine(t *testing.T) {
+	if got, want := written(t, Table{}, 30, row(peer, "")), "\n"+peer+"\n"; got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
