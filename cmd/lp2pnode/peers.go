@@ -66,8 +66,22 @@ func printPeers(out *printer, peers []client.Peer) {
 		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
 			cmp.Or(strings.TrimPrefix(foundTexts[p.FoundBy], "found "), "-"), peerReason(p))
 	}
-	if out.isAbridged() && !slices.ContainsFunc(peers, func(p client.Peer) bool { return peerReason(p) != "" }) {
+	if out.isAbridged() { // One long reason would leave no room for the other columns.
 		out.dropColumns("REASON")
+		printPeerReasons(out, peers)
+	}
+}
+
+// printPeerReasons prints a table of the peers that have a reason, if there are any.
+func printPeerReasons(out *printer, peers []client.Peer) {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p client.Peer) bool { return peerReason(p) == "" })
+	if len(peers) == 0 {
+		return
+	}
+	out.printf("\n")
+	out.headings("PEER", "WHAT HAPPENED").abridge()
+	for _, p := range peers {
+		out.row(p.ID, peerReason(p))
 	}
 }
 

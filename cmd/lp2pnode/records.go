@@ -47,7 +47,7 @@ prove that none of a key's records is missing, combine --gapless with --from and
 exports every transaction that the key sent in the period, plus one on either side. The exit status
 is 1 if the key has not yet sent a transaction after --until.
 
-With --follow, the command prints a line for each finalized record and waits for more. Add --json to
+With --follow, the command prints each record when it is finalized, and waits for more. Add --json to
 get each line as an object. To resume after an interruption, pass the last printed position to
 --after. The exit status is 1 if the block at that position is no longer on the chain.`,
 		Example: "  lp2pnode records --prefix invoice\n  lp2pnode records --from north --since 2026-03 --until 2026-03 --csv march.csv --receipts march\n  lp2pnode records --follow --json --no-log-batches",

@@ -235,7 +235,7 @@ func (c *checker) checkReach(context.Context) []Result {
 		return []Result{problem(forward+", or start a node of your chain on a machine with a public address: it relays for the others",
 			"unreachable: this node connects to other networks, but they cannot connect to it").as(condition.Unreachable)}
 	}
-	return []Result{ok("local: no node of another network is connected")}
+	return []Result{ok("local: no node with a public address is connected")}
 }
 
 // checkClock compares this clock with those of the nodes that answered. A running node has
