@@ -25,6 +25,8 @@ func TestPeersViewNamesTheInvalidBlockOfAPeerThatHasLeft(t *testing.T) {
 	forger.stop()
 	b.awaitText(`[aria-label="Disconnected and refused peers"]`, "rule hash")
 	b.save("peers-forger")
+	b.view("#/network")
+	b.awaitText("#topic", "broke the rule “hash”, and came from forger")
 }
 
 // checkMinerNames lets the peer "forger" mine a block whose text is the name of the page's node, and a stranger one whose

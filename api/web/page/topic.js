@@ -10,7 +10,7 @@ import { nodeLabel, nodeNames } from "./names.js";
  */
 export function topicSummary({ blocks_topic: topic }, nodes, now) {
   if (!topic) return "";
-  const outcomes = `The validator of the gossip topic “blocks” has accepted ${plural(topic.accept, "block")} `
+  const outcomes = `The validator of the gossip topic “blocks” has accepted ${plural(topic.accept, "block")} from peers `
     + `and rejected ${count(topic.reject)} since this node started.`;
   const last = topic.last_rejection;
   if (!last) return outcomes;
