@@ -28,7 +28,7 @@ func TestAnimation(t *testing.T) {
 	if dir == "" {
 		t.Skip("LP2P_SCREENS names no directory for the animation")
 	}
-	b := openTab(t, 1180, 620)
+	b := openTab(t, 1180, 690)
 	url := startLab(t, 6, 4*time.Second)
 	b.open(url + "/#/lab")
 	b.await(`document.querySelectorAll(".blocks li").length > 6`)

@@ -80,6 +80,9 @@ type liveNode struct {
 	stop func()      // ends it before the test does
 	cfg  node.Config // opens it again after stop
 
+	// minesForItself makes the node the miner of the blocks of mine and fill, so that the page shows its name.
+	minesForItself bool
+
 	api  *server
 	down atomic.Bool // the API does not answer
 	// missing is the path of a file that does not arrive the next time.
@@ -171,10 +174,19 @@ func (n *liveNode) until(what string, ok func() bool) {
 	nodetest.Await(n.t, n.Agent()+": "+what, ok)
 }
 
+// minerAddress returns the address of a seed's key, unless the node mines for itself.
+func (n *liveNode) minerAddress(seed byte) chain.Address {
+	if n.minesForItself {
+		return chain.Address(n.ID())
+	}
+	_, address := keyOf(seed)
+	return address
+}
+
 // mine adds blocks with the transactions of the pool and publishes them.
 func (n *liveNode) mine(seed byte, note string, count int) *chain.Block {
 	n.t.Helper()
-	_, miner := keyOf(seed)
+	miner := n.minerAddress(seed)
 	var last *chain.Block
 	for range count {
 		b, _, err := n.Ledger().Template(miner, note)
@@ -192,7 +204,7 @@ func (n *liveNode) mine(seed byte, note string, count int) *chain.Block {
 // fill adds blocks with given times between them, without publishing them.
 func (n *liveNode) fill(count int, step func(i int) (ms uint64)) {
 	n.t.Helper()
-	_, miner := keyOf(3)
+	miner := n.minerAddress(3)
 	state := n.Ledger().Tip()
 	var batch []*chain.Block
 	for i := range count {

@@ -27,13 +27,15 @@ func itoa(n int) string { return strconv.Itoa(n) }
 func classroom(t *testing.T) (nodes []*liveNode, recorded *chain.Transaction, report []byte) {
 	t.Helper()
 	p := params()
-	seed := newNode(t, p, "lp2pnode/1.0 (lab)")
+	seed := newNode(t, p, "lp2pnode/1.0 teacher")
+	seed.minesForItself = true
 	rng := rand.New(rand.NewPCG(7, 26))
 	seed.fill(700, func(i int) uint64 { return uint64(1000 + rng.ExpFloat64()*9200) })
 	seed.run()
 	nodes = []*liveNode{seed}
 	for _, agent := range []string{"lp2pnode/1.0 window seat", "lp2pnode/1.0 back row"} {
 		n := newNode(t, p, agent, nodes...)
+		n.minesForItself = true
 		n.run()
 		nodes = append(nodes, n)
 	}
@@ -101,6 +103,7 @@ func healthy(t *testing.T) *liveNode {
 	cfg.Params.ChainID, cfg.Params.InitialDifficulty = "our-lab", 12_000
 	cfg.Params.Timestamp = uint64(time.Now().Add(-time.Hour).UnixMilli())
 	n := openNode(t, cfg)
+	n.minesForItself = true
 	rng := rand.New(rand.NewPCG(7, 26))
 	for {
 		behind := uint64(time.Now().UnixMilli()) - n.Ledger().Tip().Tip.Timestamp
@@ -111,7 +114,13 @@ func healthy(t *testing.T) *liveNode {
 	}
 	n.run()
 	for _, agent := range []string{"lp2pnode/0.1.0 desk-1", "lp2pnode/0.1.0 desk-2", "lp2pnode/0.1.0 library"} {
-		newNode(t, cfg.Params, agent, n).run()
+		peer := newNode(t, cfg.Params, agent, n)
+		peer.minesForItself = true
+		peer.run()
+		peer.until("the mesh", func() bool { return len(peer.Network().Mesh()) > 0 })
+		peer.until("the chain", func() bool { return peer.Ledger().Tip().Tip == n.Ledger().Tip().Tip })
+		height := peer.mine(0, "", 1).Height
+		n.until("the peer's block", func() bool { return n.Ledger().Tip().Tip.Height >= height })
 	}
 	n.until("three peers", func() bool { return len(n.Network().Handshaked()) == 3 })
 	_, bob := keyOf(2)
