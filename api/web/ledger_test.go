@@ -204,7 +204,8 @@ func TestFirstScreenOfABusyLedgerIsCalmAndTrue(t *testing.T) {
 	b.await(`[...document.querySelectorAll("#blocks tbody tr")].slice(0, 5).some((row) => /^\d*[13579]–\d*[02468]\D.*\d transaction/s.test(row.innerText.trim()))`)
 	b.view("#/peers")
 	b.await(`[...document.querySelectorAll('td[data-label="Height"]')].map((e) => e.innerText).join() === "in step,in step,in step"`)
-	if text := b.text(); strings.Contains(text, "--bootstrap") || !strings.Contains(text, "lp2pnode invite") {
+	b.awaitText(`td[data-label="Found"]`, "by --bootstrap")
+	if text := strings.ReplaceAll(b.text(), "by --bootstrap", ""); strings.Contains(text, "--bootstrap") || !strings.Contains(text, "lp2pnode invite") {
 		t.Errorf("want an invitation as the only way to join, got %s", text)
 	}
 	b.checkPage(n.url)
