@@ -143,8 +143,8 @@ func (l *links) requireNoBlame() {
 }
 
 // requireLinkTime measures how long the last node takes for some records, and how much it receives meanwhile. Both have
-// to stay within a multiple of their size.
-func (l *links) requireLinkTime(limit float64, begin func() ([]*chain.Transaction, int)) {
+// to stay within a multiple of their size. The node may pause its peers for a stall only a number of times in all.
+func (l *links) requireLinkTime(limit float64, allowedStalls uint64, begin func() ([]*chain.Transaction, int)) {
 	l.t.Helper()
 	last := len(l.bandwidth) - 1
 	var before uint64
@@ -164,7 +164,9 @@ func (l *links) requireLinkTime(limit float64, begin func() ([]*chain.Transactio
 	l.requireNoBlame()
 	for _, e := range slow.Network().EventCounts() {
 		// With more peers on the slowest link, the request line of one can be late, which costs it a pause of seconds.
-		if e.Event == reputation.EventPaused && (last <= 4 || e.Reason != reputation.ReasonBroken) {
+		isLateRequest := last > 4 && e.Reason == reputation.ReasonBroken
+		isAllowedStall := e.Reason == reputation.ReasonStalled && e.Count <= allowedStalls
+		if e.Event == reputation.EventPaused && !isLateRequest && !isAllowedStall {
 			l.t.Errorf("the slow node blames a peer: %+v", e)
 		}
 	}
@@ -208,7 +210,7 @@ func TestNodeJoinsInTheTimeOfItsLink(t *testing.T) {
 		l := newLinks(t, 1, c.peers, c.validators, behindSlowLink(c.peers, c.kbits))
 		txs, size := l.burst(l.Nodes[0], c.each)
 		time.Sleep(30 * time.Second)
-		l.requireLinkTime(c.limit, func() ([]*chain.Transaction, int) {
+		l.requireLinkTime(c.limit, 0, func() ([]*chain.Transaction, int) {
 			l.Join()
 			return txs, size
 		})
@@ -229,7 +231,11 @@ func TestSlowNodeCatchesUpAfterABurst(t *testing.T) {
 		{1000, 3, 4, largeRecord, 2.5},
 	}, func(t *testing.T, c linkCase) {
 		l := newLinks(t, 1, c.peers+1, c.validators, behindSlowLink(c.peers, c.kbits))
-		l.requireLinkTime(c.limit, func() ([]*chain.Transaction, int) { return l.burst(l.Nodes[0], c.each) })
+		var allowedStalls uint64
+		if c.kbits == 32 && c.peers == 8 { // Eight handshakes alone fill this link, so that an honest answer can be late.
+			allowedStalls = 1
+		}
+		l.requireLinkTime(c.limit, allowedStalls, func() ([]*chain.Transaction, int) { return l.burst(l.Nodes[0], c.each) })
 		if slow := l.Nodes[c.peers]; slow.Index < c.validators {
 			l.Leave(l.Nodes[1]) // so that there is no quorum without the slow validator's vote
 			l.awaitReceipt(slow, l.Record(0), time.Minute)
