@@ -232,10 +232,11 @@ type testNetwork struct {
 	peers   []*testPeer
 	changed chan struct{}
 	isSlow  atomic.Bool // the node's link is full, so that a late answer is no error
+	busy    atomic.Pointer[peerwiring.BusyLink]
 }
 
-func (net *testNetwork) IsSlow(peer.ID) bool        { return net.isSlow.Load() }
-func (*testNetwork) BusyLink() *peerwiring.BusyLink { return nil }
+func (net *testNetwork) IsSlow(peer.ID) bool            { return net.isSlow.Load() }
+func (net *testNetwork) BusyLink() *peerwiring.BusyLink { return net.busy.Load() }
 
 // testNode is a Syncer with its ledger and peers.
 type testNode struct {
