@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -415,6 +416,27 @@ func playSlowLink(w *witness) {
 	l.awaitRecords(slow, txs, time.Now().Add(5*time.Minute))
 	time.Sleep(30 * time.Second)
 	requireOnly()
+}
+
+// A node that waits for its link cannot follow the votes, so it leaves the judgement of validators to the other nodes.
+func TestNodeBehindASlowLinkReportsNoValidatorAsMissing(t *testing.T) {
+	tier.Need(t, tier.Long)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLinks(t, 1, 4, 4, behindSlowLink(4, 40))
+		l.Leave(l.Nodes[3]) // before the slow node starts, because a disconnection that it sees does count
+		fast, slow := l.Nodes[0], l.Join()
+		l.awaitReceipt(slow, l.Record(0), time.Minute)
+		l.burst(fast, largeRecord)
+		time.Sleep(2 * time.Minute)
+		l.awaitCause(slow, condition.SlowLink)
+		isMissing := func(v node.Validator) bool { return v.Missing != "" }
+		if !slices.ContainsFunc(fast.finality().Validators, isMissing) {
+			t.Error("the fast node does not report the validator that has left")
+		}
+		if validators := slow.finality().Validators; slices.ContainsFunc(validators, isMissing) {
+			t.Errorf("the slow node reports %+v", validators)
+		}
+	})
 }
 
 // TestManyNodesJoinThroughASlowUplink has so many nodes fetch one block that each of them alone would be below the floor.
