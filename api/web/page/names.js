@@ -28,12 +28,13 @@ export function knownNodes(status, peers) {
 export function nodeNames(nodes) {
   const all = nodes.map(({ id, agent }) => {
     const name = nodeName(agent).trim().replace(/\s+/g, " "); // as a browser shows it
-    return { id, name, folded: name.toLowerCase() };
+    const seen = name.replace(/\p{Default_Ignorable_Code_Point}/gu, "").normalize("NFKC").trim().replace(/\s+/g, " ");
+    return { id, name, seen };
   });
-  return new Map(all.filter(({ name }) => name !== "").map(({ id, name, folded }) => {
+  return new Map(all.filter(({ seen }) => seen !== "").map(({ id, name, seen }) => {
     const others = all.filter((other) => other.id !== id);
-    const collides = others.some((other) => other.folded === folded);
-    const imitatesID = /…|\.\.\.|12D3Koo/.test(name) || others.some((other) => name.includes(other.id.slice(-8)));
+    const collides = others.some((other) => other.seen.toLowerCase() === seen.toLowerCase());
+    const imitatesID = /\.\.\.|12D3Koo/.test(seen) || others.some((other) => seen.includes(other.id.slice(-8))); // NFKC makes dots of …
     return [id, collides || imitatesID ? [name, `(${short(id)})`] : [name]];
   }));
 }
@@ -53,7 +54,7 @@ export function nodeLabel(id, names) {
  */
 export function minerName({ miner, data }, names) {
   if (miner === "") return [];
-  const text = [...data ?? ""];
+  const text = [...(data ?? "").replace(/[“”]/g, '"')]; // so that it cannot close its quotation
   const quote = `“${text.slice(0, MAX_QUOTE).join("")}${text.length > MAX_QUOTE ? "…" : ""}”`;
   return names.get(miner) ?? (data ? [short(miner), quote] : [short(miner)]);
 }

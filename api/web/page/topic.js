@@ -1,6 +1,6 @@
 // The line on the gossip topic blocks.
 
-import { ago, count, plural } from "./format.js";
+import { ago, count, nodeName, plural, short } from "./format.js";
 import { nodeLabel, nodeNames } from "./names.js";
 
 /**
@@ -14,7 +14,9 @@ export function topicSummary({ blocks_topic: topic }, nodes, now) {
     + `and rejected ${count(topic.reject)} since this node started.`;
   const last = topic.last_rejection;
   if (!last) return outcomes;
-  const names = nodeNames([{ id: last.peer, agent: last.agent }, ...nodes]); // that peer has often been banned
-  return `${outcomes} The last rejected block broke the rule “${last.rule}”, and came from ${nodeLabel(last.peer, names)} `
+  const name = nodeName(last.agent);
+  const isKnown = nodes.some(({ id }) => id === last.peer); // That peer has often been banned, and then its name proves nothing.
+  const sender = isKnown || name === "" ? nodeLabel(last.peer, nodeNames(nodes)) : `${name} (${short(last.peer)})`;
+  return `${outcomes} The last rejected block broke the rule “${last.rule}”, and came from ${sender} `
     + `${ago(Date.parse(last.at), now)}.`;
 }

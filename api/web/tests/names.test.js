@@ -26,6 +26,7 @@ test("a miner has the name of its node, and never that of its block's text", () 
   assert.equal(shown(C, "anna at home", nodes), "…4kx6nXTN “anna at home”");
   assert.equal(shown(C, "", nodes), "…4kx6nXTN");
   assert.equal(shown(C, "🐌".repeat(33), nodes), `…4kx6nXTN “${"🐌".repeat(32)}…”`);
+  assert.equal(shown(C, "x”, by anna, “y", nodes), '…4kx6nXTN “x", by anna, "y”');
   assert.equal(shown("", "", nodes), "");
 });
 
@@ -41,7 +42,7 @@ test("only this node and its connected peers lend their names", () => {
 test("a name gets the end of its id only if it collides or imitates an id", () => {
   for (const [name, isMarked] of /** @type {[string, boolean][]} */ ([
     ["anna", false], ["安娜", false], ["bob.", false], ["RGhCah6a", false],
-    ["bob", true], ["BOB", true], ["…abc", true], ["abc...", true], ["12D3KooW", true], ["desk oaMtimQ5", true], ["4kx6nXTN", true],
+    ["bob", true], ["bob\ufe0f", true], ["ｂob", true], ["BOB", true], ["…abc", true], ["abc...", true], ["12D3KooW", true], ["desk oaMtimQ5", true], ["4kx6nXTN", true],
   ])) {
     assert.equal(shown(A, "", [node(A, name), node(B, "bob"), node(C, "")]), isMarked ? `${name} (…RGhCah6a)` : name);
   }
@@ -60,7 +61,7 @@ test("the line on the topic has the outcomes, and the rule and the peer of the l
     line({ accept: 212, reject: 1, last_rejection: { rule: "hash", peer: B, agent, at: new Date(0).toISOString() } });
   assert.equal(line(undefined), "");
   assert.match(line({ accept: 1, reject: 0 }), /“blocks” has accepted 1 block from peers and rejected 0 since this node started\.$/);
-  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks from peers and rejected 1 .* rule “hash”, and came from mallory 5\.0 s ago\.$/);
+  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks from peers and rejected 1 .* rule “hash”, and came from mallory \(…oaMtimQ5\) 5\.0 s ago\.$/);
   assert.match(from("lp2pnode/1.0 anna"), /from anna \(…oaMtimQ5\) /);
   assert.match(from(undefined), /from …oaMtimQ5 /);
 });
