@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 func (r *report) sayFrom() string {
@@ -81,7 +83,7 @@ func (r *report) sayOfStanding(f finding) phrase {
 	case CodeStolen:
 		return say("its key was reported stolen for that time")
 	case CodeWithdrawn:
-		return say("its issuer has withdrawn it")
+		return say("its issuer has withdrawn it%s", r.sayNotUndone("a withdrawal"))
 	case CodeReplaced:
 		return r.sayReplaced(f.detail.(succession))
 	case CodeLogForked:
@@ -97,11 +99,22 @@ func (r *report) sayOfStanding(f finding) phrase {
 	return phrase{} // the subject shows another name, and the end of the first line that nothing was compared
 }
 
+// sayNotUndone says that the effect of a payment or an order outlasts its successor. It is empty for a plain record.
+func (r *report) sayNotUndone(successor string) string {
+	switch r.receipt.Transaction.To {
+	case "":
+		return ""
+	case chain.RegisterAddress:
+		return " (" + successor + " does not undo a governance transaction)"
+	}
+	return " (" + successor + " does not undo a payment, so the coins stay paid)"
+}
+
 // sayReplaced words a replaced record. A later version of an archive may have the same files.
 func (r *report) sayReplaced(s succession) phrase {
 	switch p := say("the archive has a later version"); {
 	case !s.ofName:
-		return say("its issuer has replaced it")
+		return say("its issuer has replaced it%s", r.sayNotUndone("a later record"))
 	case r.format == ItemProof:
 		return p.because("The file may be unchanged in the later version: to prove that, extract it from the newest receipt file.")
 	default:

@@ -1,5 +1,6 @@
 // The words about who has written a record, under which name, and what became of it.
 
+import { REGISTER } from "./address.js";
 import { ITEM, LOG } from "./batch.js";
 import { quoted } from "./content.js";
 import { OBSOLETE } from "./findings.js";
@@ -62,6 +63,15 @@ function asOfEnd({ facts }) {
   return `as of ${utc(facts.ended ?? 0)}, when the ledger ended`;
 }
 
+/**
+ * Says that the effect of a payment or an order outlasts its successor. It is empty for a plain record.
+ * @param {string} to the receiver of the transaction @param {string} successor
+ */
+function sayNotUndone(to, successor) {
+  if (to === "") return "";
+  return ` (${successor} does not undo ${to === REGISTER ? "a governance transaction" : "a payment, so the coins stay paid"})`;
+}
+
 /** @type {import("./wordscontent.js").ReceiptPhrases} */
 export const ISSUER_PHRASES = {
   wrong_sender: ({ detail: { key, name } }, { genesis, organisation, receipt }) => ({
@@ -86,9 +96,9 @@ export const ISSUER_PHRASES = {
     basis: ["Since then, nobody can replace or withdraw a record of that ledger, or report its key as stolen."],
   }),
   stolen: () => ({ claim: "its key was reported stolen for that time" }),
-  withdrawn: () => ({ claim: "its issuer has withdrawn it" }),
-  replaced: ({ detail: { ofName } }, _, { items }) => ({
-    claim: ofName ? "the archive has a later version" : "its issuer has replaced it",
+  withdrawn: (_, { receipt }) => ({ claim: "its issuer has withdrawn it" + sayNotUndone(receipt.transaction.to, "a withdrawal") }),
+  replaced: ({ detail: { ofName } }, { receipt }, { items }) => ({
+    claim: ofName ? "the archive has a later version" : "its issuer has replaced it" + sayNotUndone(receipt.transaction.to, "a later record"),
     basis: [ofName && items?.format === ITEM && "The file may be unchanged in the later version: to prove that, extract it from the newest receipt file."],
   }),
   log_forked: ({ detail: { id, line } }) => ({

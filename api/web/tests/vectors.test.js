@@ -203,6 +203,15 @@ test("the status follows the result, and no state of the items hides it or is hi
   assert.ok(judged > 30, `only ${judged} vectors`);
 });
 
+test("a withdrawal or a later record undoes neither a payment nor an order", async (t) => {
+  const c = read("payments.json");
+  for (const v of c.vectors) {
+    const found = await judgeAtNode(t, c, v);
+    assert.deepEqual([found.result, found.code], [v.result, v.code], v.name);
+    assert.ok(firstLine(found).replace(/\.$/, "").endsWith(v.ending), `${v.name}: ${firstLine(found)}`);
+  }
+});
+
 test("an archive is current only if the node was asked for its names, and the worst name counts", async () => {
   const v = vectorOf(batches, "archive: with its directory");
   const names = [named("a", CURRENT), named("b", REPLACED), named("c", WITHDRAWN)];
