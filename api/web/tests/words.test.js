@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { balanceSteps } from "../page/account.js";
+import { balanceSteps, checkReceiver } from "../page/account.js";
+import { addressOf, REGISTER } from "../page/address.js";
 import { downsample, scale, TIME_STEPS } from "../page/chart.js";
 import { withoutBidi } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
@@ -230,4 +231,9 @@ test("a record names its file, also if it has the content", () => {
   const file = { name: "a.txt", sha256: "ab".repeat(32), size: 1 };
   for (const record of [file, { ...file, text: "a" }, { base64: "/w==", ...file }]) assert.equal(recordOf(JSON.stringify(record)).file?.name, "a.txt");
   assert.equal(recordOf(JSON.stringify({ ...file, other: 1 })).file, undefined);
+});
+
+test("the Pay form pays an ordinary address, but never the system account", () => {
+  checkReceiver(addressOf(new Uint8Array(32).fill(7)));
+  assert.throws(() => checkReceiver(REGISTER), /system account/);
 });
