@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 )
 
 func newPeers(c *cli) *cobra.Command {
@@ -249,7 +250,7 @@ bootstrap peers until it has the list.`,
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		v, err := node.Validators(ctx) // fails on a chain without validators
 		if err == nil && slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return string(one.Address) == args[0] }) {
-			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: to remove that too, each operator runs lp2pnode expel %[1]s\n", args[0])
+			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: %s\n", args[0], departure.HowToRemoveValidator(v, chain.Address(args[0])))
 		}
 		return show(c, printMembers)(node.RemoveMember(ctx, args[0]))
 	})

@@ -3,6 +3,7 @@ package departure
 import (
 	"errors"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -160,6 +161,37 @@ func TestWithdrawalFindsWhatBelongsToAVote(t *testing.T) {
 	} {
 		if got := g.ScheduledWith(replaced); !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v: got %v, want %v", replaced, got, want)
+		}
+	}
+}
+
+func TestAdviceNamesAnElectedOwnerThatHasNotTakenOver(t *testing.T) {
+	elected := client.Nominee{ID: "D", Power: 2, Needed: 2}
+	for name, c := range map[string]struct {
+		nominee client.Nominee
+		leaver  chain.Address
+		want    string
+	}{
+		"an open nomination": {client.Nominee{ID: "D", Power: 1, Needed: 2}, "C", `^on the owner of the network, A \(north\)$`},
+		"a confirmed owner":  {client.Nominee{ID: "A", Power: 2, Needed: 2}, "C", `^on the owner of the network, A \(north\)$`},
+		"a member":           {elected, "C", `^on the elected owner D \(west\) once it is online.*validator nominate A$`},
+		"the present owner":  {elected, "A", `^on the elected owner D .*validator nominate with the address of another member$`},
+		"the elected owner":  {elected, "D", `^on each validator once the elected owner D .*validator nominate A$`},
+		"a validator":        {elected, "B", `^on each validator and on the elected owner D .*validator nominate A$`},
+	} {
+		g := ledger()
+		g.Validators.Validators = g.Validators.Validators[1:2]
+		g.Members.Nominees = []client.Nominee{c.nominee}
+		if got := g.WhereToExpel(c.leaver); !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%s: got %q, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestNobodyIsAdvisedToExpelABondedValidator(t *testing.T) {
+	for consensus, want := range map[string]string{"authority": "lp2pnode expel B", "pow": "lp2pnode expel B", "stake": "lp2pnode validator unbond"} {
+		if got := HowToRemoveValidator(&client.Validators{Consensus: consensus}, "B"); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, want %q", consensus, got, want)
 		}
 	}
 }

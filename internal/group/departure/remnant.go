@@ -137,6 +137,9 @@ func (g Group) Roles(id chain.Address) string {
 
 // WhereToExpel says whose command the removal of a node still needs.
 func (g Group) WhereToExpel(id chain.Address) string {
+	if elected := g.electedOwner(); elected != "" {
+		return g.whereDuringSuccession(id, elected)
+	}
 	owner := g.Members.Owner
 	switch {
 	case id == owner, g.IsValidator(id) && (owner == "" || g.IsValidator(owner)):
@@ -145,4 +148,39 @@ func (g Group) WhereToExpel(id chain.Address) string {
 		return "on each validator and on the owner of the network, " + g.Label(owner)
 	}
 	return "on the owner of the network, " + g.Label(owner)
+}
+
+// electedOwner returns the node that the validators have elected as the next owner, if it has not taken
+// the member list over yet, and otherwise "". The present owner can no longer change the list then.
+func (g Group) electedOwner() chain.Address {
+	for _, n := range g.Members.Nominees {
+		if n.ID != g.Members.Owner && n.Power >= n.Needed {
+			return n.ID
+		}
+	}
+	return ""
+}
+
+// whereDuringSuccession is WhereToExpel while the member list waits for its elected owner.
+func (g Group) whereDuringSuccession(id, elected chain.Address) string {
+	where := "on the elected owner " + g.Label(elected) + " once it is online"
+	switch {
+	case id == elected:
+		where = "on each validator once the elected owner " + g.Label(elected) + " is online"
+	case g.IsValidator(id):
+		where = "on each validator and " + where
+	}
+	nominee := string(g.Members.Owner)
+	if id == g.Members.Owner {
+		nominee = "with the address of another member"
+	}
+	return where + "; until then, the member list is frozen unless the validators run lp2pnode validator nominate " + nominee
+}
+
+// HowToRemoveValidator says how a node loses its seat among the validators v.
+func HowToRemoveValidator(v *client.Validators, id chain.Address) string {
+	if v.Consensus == "stake" {
+		return "nobody votes on that on a proof-of-stake chain, so its own operator has to run lp2pnode validator unbond"
+	}
+	return "to remove that too, each operator runs lp2pnode expel " + string(id)
 }
