@@ -19,7 +19,10 @@ func newWithdraw(c *cli) *cobra.Command {
 You must sign with the key that signed the record, or with another key of the same organisation.
 
 The record stays on the chain, but lp2pnode find, history and verify show it as withdrawn. It is
-safe to repeat the command, and you can still record a new version later.`,
+safe to repeat the command, and you can still record a new version later.
+
+A withdrawal undoes neither a payment nor a governance transaction. You can withdraw the text of a
+payment, but its coins stay paid.`,
 		Example: "  lp2pnode withdraw reports/2026 --reason 'wrong figures'\n  lp2pnode withdraw ID --wait",
 	}
 	reason := cmd.Flags().String("reason", "", "Record this `TEXT` as the reason, which everyone can read.")
@@ -35,6 +38,8 @@ safe to repeat the command, and you can still record a new version later.`,
 			return err
 		case jobCode(result.Warning) == job.CodeLastBatch:
 			fmt.Fprintln(c.err, "The status of a log is that of its last batch. If the log goes on, verify no longer shows this withdrawal.")
+		case jobCode(result.Warning) == job.CodeNotUndone:
+			fmt.Fprintln(c.err, "warning:", printable(result.Warning.Error()))
 		}
 		tx, err := s.conclude(ctx, result.Sent)
 		if tx != nil && tx.Reused {

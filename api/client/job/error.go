@@ -37,10 +37,12 @@ const (
 	CodeStolen       Code = "stolen"        // the record does not hold anyway, because its key was stolen
 	CodeLogContinues Code = "log_continues" // the record is a batch of a log, and not its last one
 	CodeLastBatch    Code = "last_batch"    // warning: the withdrawal holds only while the log does not go on
+	CodeNotUndone    Code = "not_undone"    // the transaction is an order, or a payment without a text; as a warning, the coins stay paid
 )
 
 // The codes of [Order], beside CodeOptions.
 const (
+	CodeNoStake  Code = "no_stake"  // the chain has no stake, so it takes no bond, no unbonding and no coins for the system account
 	CodeNoQuorum Code = "no_quorum" // warning: too few validators would be online for a final block
 	CodeLastBond Code = "last_bond" // warning: no bond would be left that can make a validator
 	CodeNoSeat   Code = "no_seat"   // warning: the sender would keep coins bonded without being a validator

@@ -8,10 +8,12 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/stake"
 )
 
 // Order sends a transaction to the register: a vote, a bond, or a change of a writer. Set its Data
 // with a function such as chain.ProposeOrder, or its Amount for a bond. node must be the node of s.
+// On a chain without stake, Order refuses an Amount and an unbonding with [CodeNoStake].
 //
 // If the order could stop finality, Order first calls confirm, and sends nothing if that returns an
 // error. If confirm is nil, the warning is the error. The warning of [CheckSeat] stops no order, and is
@@ -29,6 +31,9 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 		return nil, err
 	}
 	t.From, t.To = s.Address(), chain.RegisterAddress
+	if err := stake.Check(rules.Params, &t); err != nil {
+		return nil, withCode(CodeNoStake, err)
+	}
 	o := parseOrder(&t)
 	warning, err := o.checkFinality(ctx, node, rules)
 	switch {
@@ -48,6 +53,9 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	result, err := sendUntilVoid(ctx, s, t)
 	if result == nil {
 		return nil, err
+	}
+	if len(rules.Params.Validators) == 0 { // Such a chain keeps the order as a text, so it is never Done.
+		return result, err
 	}
 	if o.Validator != "" && isVoid(err) {
 		awaitFinalTip(ctx, node)
@@ -122,6 +130,9 @@ func parseOrder(t *chain.Transaction) (o order) {
 	return o
 }
 
+// isVote reports whether the order is a vote on a validator or on an organisation.
+func (o order) isVote() bool { return o.Validator != "" || o.Administrator != "" || o.Remove != "" }
+
 // isDone reports whether the node's tip has the effect of the order, or has counted its vote.
 func (o order) isDone(ctx context.Context, node *client.Client, recorded bool) (bool, error) {
 	switch {
@@ -131,7 +142,7 @@ func (o order) isDone(ctx context.Context, node *client.Client, recorded bool) (
 	case o.Revoke != "":
 		account, err := node.Account(ctx, o.Revoke)
 		return err == nil && (account.Writer.State == chain.WriterRetired || account.Writer.State == chain.WriterStolen) && account.Writer.StolenSince == o.StolenSince, err
-	case recorded || o.Validator == "" && o.Administrator == "" && o.Remove == "":
+	case recorded || !o.isVote():
 		return recorded, nil
 	}
 	v, err := node.Validators(ctx)

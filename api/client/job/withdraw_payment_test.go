@@ -1,0 +1,133 @@
+package job
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+var (
+	payer = chain.AddressOf(bytes.Repeat([]byte{1}, 32))
+	payee = chain.AddressOf(bytes.Repeat([]byte{2}, 32))
+
+	minedChain = chain.Params{Consensus: "pow"}
+	stakeChain = chain.Params{Consensus: "stake", Validators: chain.Validators{payee: 1}}
+)
+
+// payerOn is a Sender of payer, whose transactions are recorded at once.
+type payerOn struct {
+	params chain.Params
+	sent   int
+}
+
+func (*payerOn) Address() chain.Address { return payer }
+
+func (p *payerOn) Rules(context.Context) (*chain.Rules, error) {
+	return &chain.Rules{Params: p.params}, nil
+}
+
+func (p *payerOn) Send(_ context.Context, _ client.SendOptions, txs ...chain.Transaction) ([]client.Sent, error) {
+	p.sent += len(txs)
+	return []client.Sent{{State: client.SendRecorded, Transaction: chain.NewTransaction(txs[0])}}, nil
+}
+
+// nodeWith returns the client of a node with the key self, whose only transaction is tx.
+func nodeWith(t *testing.T, params chain.Params, self chain.Address, tx *chain.Transaction) *client.Client {
+	answers := map[string]any{
+		"/v1/genesis":                          params,
+		"/v1/status":                           map[string]any{"peer_id": self},
+		"/v1/records":                          client.RecordPage{Records: []client.RecordEntry{{ID: tx.ID(), From: tx.From, Subject: record.SubjectOf(tx)}}},
+		"/v1/transactions/" + tx.ID().String(): client.TxStatus{ID: tx.ID(), State: client.StatePending, Transaction: client.Transaction{Transaction: tx}},
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if err := json.NewEncoder(w).Encode(answers[r.URL.Path]); err != nil {
+			t.Error(err)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return client.New(server.URL)
+}
+
+func TestWithdrawRefusesAnOrderAndNamesWhatUndoesIt(t *testing.T) {
+	request := chain.WriterRequest{Organisation: "north", Key: payee}
+	for data, advice := range map[string]string{
+		"":                                     "run lp2pnode validator unbond 7",
+		chain.UnbondOrder(3):                   "run lp2pnode validator bond 3",
+		chain.ProposeOrder(payee, 0):           "run lp2pnode validator withdraw",
+		chain.RemoveOrganisationOrder("north"): "run lp2pnode validator withdraw",
+		`{"administrator":"` + string(payee) + `"}`: "run lp2pnode validator withdraw",
+		chain.AddWriterOrder(request):               "run lp2pnode writer revoke " + string(payee),
+		`{"revoke":"` + string(payee) + `"}`:        "no other command undoes it either",
+	} {
+		order := chain.Transaction{From: payer, To: chain.RegisterAddress, Data: data}
+		if data == "" {
+			order.Amount = 7
+		}
+		tx := chain.NewTransaction(order)
+		for _, self := range []chain.Address{payer, payee} {
+			want := advice
+			if self != payer && strings.HasPrefix(advice, "run") {
+				want += " --key " + string(payer)
+			}
+			s := &payerOn{params: stakeChain}
+			_, err := Withdraw(t.Context(), nodeWith(t, stakeChain, self, tx), s, tx.ID().String(), "")
+			if codeOf(err) != CodeNotUndone || !strings.HasSuffix(err.Error(), want) || s.sent > 0 {
+				t.Errorf("%s: want a refusal that ends with %q, got %v after %d transactions", data, want, err, s.sent)
+			}
+		}
+	}
+}
+
+func TestWithdrawTakesOnlyTheTextOfAPayment(t *testing.T) {
+	const invoice = `{"subject":"invoice","text":"paid","type":"lp2p.subject"}`
+	for name, c := range map[string]struct {
+		tx               chain.Transaction
+		subject          string // "" stands for the id
+		refusal, warning Code
+	}{
+		"a payment":                        {tx: chain.Transaction{To: payee, Amount: 9}, refusal: CodeNotUndone},
+		"a payment with a text":            {tx: chain.Transaction{To: payee, Amount: 9, Data: "tea"}, warning: CodeNotUndone},
+		"a payment by its subject":         {tx: chain.Transaction{To: payee, Amount: 9, Data: invoice}, subject: "invoice", warning: CodeNotUndone},
+		"a payment to the system account":  {tx: chain.Transaction{To: chain.RegisterAddress, Amount: 9}, refusal: CodeNotUndone},
+		"a text for the system account":    {tx: chain.Transaction{To: chain.RegisterAddress, Amount: 9, Data: "tea"}, warning: CodeNotUndone},
+		"a record":                         {tx: chain.Transaction{Data: "tea"}},
+		"a record by its subject":          {tx: chain.Transaction{Data: invoice}, subject: "invoice"},
+		"a transaction without a receiver": {},
+	} {
+		c.tx.From = payer
+		tx := chain.NewTransaction(c.tx)
+		if c.subject == "" {
+			c.subject = tx.ID().String()
+		}
+		s := &payerOn{params: minedChain}
+		result, err := Withdraw(t.Context(), nodeWith(t, minedChain, payee, tx), s, c.subject, "")
+		var warning Code
+		if result != nil && result.Warning != nil {
+			warning = result.Warning.Code
+		}
+		if codeOf(err) != c.refusal || warning != c.warning || (s.sent == 0) != (c.refusal != "") {
+			t.Errorf("%s: got %v and the warning %q after %d transactions", name, err, warning, s.sent)
+		}
+	}
+}
+
+func TestOrderClaimsNoEffectOnAMinedChain(t *testing.T) {
+	s := &payerOn{params: minedChain}
+	for _, order := range []chain.Transaction{{Amount: 1}, {Data: chain.UnbondOrder(1)}} {
+		if _, err := Order(t.Context(), nil, s, order, nil); codeOf(err) != CodeNoStake || s.sent > 0 {
+			t.Errorf("%+v: got %v after %d transactions", order, err, s.sent)
+		}
+	}
+	if result, err := Order(t.Context(), nil, s, chain.Transaction{Data: chain.ProposeOrder(payee, 1)}, nil); err != nil || result.Done {
+		t.Errorf("want a vote that is sent but not done, got %+v, %v", result, err)
+	}
+}
