@@ -206,6 +206,11 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 	if err := r.prepare(ctx, &t); err != nil {
 		return err
 	}
+	if r.replace != "" {
+		if err := r.checkReplacements(ctx, id, t.Fee); err != nil {
+			return err
+		}
+	}
 	results, err := r.watch(ctx, 0, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
 		if r.resume != "" {
 			return r.library.Resume(ctx, opts, id)

@@ -23,11 +23,16 @@ const aboutSending = `
 The command signs the transaction locally, so the node never sees your key. It also chooses the
 nonce, which lets you send several transactions in a row without waiting for a block.`
 
+const aboutSystemAccount = `
+
+On a proof-of-stake chain, coins for the system account become your bond, as with lp2pnode validator
+bond. On any other chain, the command refuses to send coins to that account.`
+
 func newSend(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "send TO AMOUNT",
 		Short:   "Send coins to an address, or to one of your keys by name.",
-		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending,
+		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending + aboutSystemAccount,
 		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
@@ -42,7 +47,7 @@ func newSend(c *cli) *cobra.Command {
 		}
 		t := chain.Transaction{To: to, Amount: amount, Data: *data}
 		if to == chain.RegisterAddress {
-			return c.showSent(s.sendOrder(ctx, t))
+			return c.showSent(s.sendToSystemAccount(ctx, t))
 		}
 		return c.showSent(s.send(ctx, t))
 	})
@@ -277,6 +282,9 @@ func brokenRule(err error) *chain.RuleError {
 
 // explainBalance says how to get units if an error is about the balance, and where other keys are if the key may not write.
 func (s *sender) explainBalance(ctx context.Context, err error) error {
+	if brokenRule(err).Rule == chain.RuleBalance && !hasCoins(s.rules.Params) {
+		return fmt.Errorf("the chain %s has no coins, so nobody can pay an amount or a fee on it: to write to it, run lp2pnode record without --fee", s.rules.Params.ChainID)
+	}
 	if p := brokenRule(err); p.Rule == chain.RuleBalance {
 		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)
 		if hint := s.keys.rewardsHint(ctx, s.node); hint != "" {
@@ -287,6 +295,16 @@ func (s *sender) explainBalance(ctx context.Context, err error) error {
 		return s.keys.withKeysOfServices(err)
 	}
 	return err
+}
+
+// hasCoins reports whether the genesis or the rewards of a chain give coins to anybody.
+func hasCoins(p chain.Params) bool {
+	for _, amount := range p.Allocations {
+		if amount > 0 {
+			return true
+		}
+	}
+	return p.Reward > 0 || p.Consensus == "stake"
 }
 
 // sent is the JSON of a transaction that the node accepted.

@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/stake"
 )
 
 // withoutFee hides --fee of a command that works only on chains with organisations.
@@ -68,6 +69,45 @@ func (s *sender) sendOrder(ctx context.Context, t chain.Transaction) (*sent, err
 		return nil, err
 	}
 	return s.conclude(ctx, result.Sent)
+}
+
+// sendToSystemAccount is sendOrder for the command send, whose user may not know that such a payment is a bond.
+func (s *sender) sendToSystemAccount(ctx context.Context, t chain.Transaction) (*sent, error) {
+	tx, err := s.sendOrder(ctx, t)
+	if t.Amount > 0 && t.Data != "" && brokenRule(err).Rule == chain.RuleRegister {
+		return nil, errors.New("coins for the system account become a bond on this proof-of-stake chain, and a bond has no text: leave out --text, or check the address")
+	}
+	if t.Amount > 0 && tx != nil {
+		fmt.Fprintf(s.keys.err, "This transaction bonds %s, because its receiver is the system account of a proof-of-stake chain. To get the bond back, run:\n\n"+
+			"    lp2pnode validator unbond %d --key %s%s\n\n", count(t.Amount, "coin"), t.Amount, s.key.Address(), s.keys.nodeFlags())
+	}
+	return tx, err
+}
+
+// checkReplacements returns an error if a higher fee would sign a bond again that the chain cannot take. An earlier
+// release may have left one in the mempool. The zero id means all transactions of the key, as in client.Sender.Replace.
+func (s *sender) checkReplacements(ctx context.Context, id chain.Hash, fee uint64) error {
+	const searched = 1000 // by client.Sender.Replace
+	var pending []*chain.Transaction
+	if id == (chain.Hash{}) {
+		pool, err := s.node.Pool(ctx, searched, 0)
+		if err != nil {
+			return err
+		}
+		for _, e := range pool.Transactions {
+			pending = append(pending, e.Transaction.Transaction)
+		}
+	} else if status, err := s.node.Transaction(ctx, id); err != nil {
+		return err
+	} else if status.State == client.StatePending && !status.Transaction.IsZero() {
+		pending = append(pending, status.Transaction.Transaction)
+	}
+	for _, t := range pending {
+		if err := stake.Check(s.rules.Params, t); err != nil && t.From == s.key.Address() && t.Fee < fee {
+			return fmt.Errorf("no fee was raised, because of transaction %s: %w", t.ID().Short(), err)
+		}
+	}
+	return nil
 }
 
 // ensureOrder sends an order, and reports whether the tip has its effect. If another order was
