@@ -19,7 +19,7 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 	s := &batchSender{Sender: r.sender, node: r.node, last: r.Receipts != "", checked: make(chan struct{}, 1)}
 	var err error
 	if r.Subject != "" {
-		if s.subject, err = Subject(ctx, r.node, r.Subject); err != nil {
+		if s.subject, err = r.resolveOwnSubject(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -30,7 +30,7 @@ func (r *recording) read(ctx context.Context) (_ *item, err error) {
 		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.ReadFile(ctx, r.Path, start.keep(read)) })
 	}
 	if err == nil && r.Subject != "" {
-		about.Subject, err = Subject(ctx, r.node, r.Subject)
+		about.Subject, err = r.resolveOwnSubject(ctx)
 	}
 	if err != nil {
 		return nil, err

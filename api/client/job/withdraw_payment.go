@@ -61,8 +61,8 @@ func (w *withdrawal) warnOfPayment(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t := target.Transaction; !t.IsZero() && t.To != "" {
-		w.warning = errorf(CodeNotUndone, "a withdrawal covers only the text of payment %s, so the coins stay paid to %s", target.ID.Short(), t.To)
+	if hasReceiver(target) {
+		w.warning = errorf(CodeNotUndone, "a withdrawal covers only the text of payment %s, so the coins stay paid to %s", target.ID.Short(), target.Transaction.To)
 	}
 	return nil
 }
