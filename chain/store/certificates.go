@@ -206,7 +206,7 @@ func (v view) verifyCertificatesFrom(ctx context.Context, seq uint64, budget int
 
 // nextCertificates returns the kept certificates from a seq on until they have enough signatures, and the number of those.
 func (v view) nextCertificates(seq uint64, enough int) (certificates []*chain.Certificate, signatures int, err error) {
-	for r, err := range v.rows(certificateKey(seq), []byte{finalityRow, 'k' + 1}, false) {
+	for r, err := range v.checkedRows(certificateKey(seq), []byte{finalityRow, 'k' + 1}) {
 		if err != nil {
 			return nil, 0, err
 		}

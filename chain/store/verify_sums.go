@@ -9,7 +9,8 @@ import (
 // Most keys are hashes, so in a large store, looking up a row takes a read of the disk. The first pass of a verification
 // therefore only adds up the rows that a block should have, and countRows, which reads the store in order, adds up those
 // that are there. Each row counts with a weight that depends on a random secret. Whoever has supplied the store cannot
-// know that secret, so equal sums mean equal rows, except with a probability of 2^-64.
+// know that secret, so equal sums mean equal rows, except with a probability of 2^-64. That holds only for what a scan
+// shows, so countRows reads with checkedRows, whose lookups are cheap because the keys come in order.
 //
 // A sum only ever accepts. If one differs, a second pass without a secret looks up each row, decides, and names the row.
 
