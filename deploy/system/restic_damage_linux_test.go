@@ -1,0 +1,88 @@
+package system_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// repositoryFiles returns the files of a repository that has one backup, by their kind.
+func (m *backupMachine) repositoryFiles() map[string]string {
+	m.t.Helper()
+	files := map[string]string{}
+	for _, file := range strings.Fields(m.succeed("cd repository; find * -type f")) {
+		kind, _, _ := strings.Cut(file, "/")
+		if cached, _ := filepath.Glob(m.path("cache/*/" + file)); kind == "data" && len(cached) > 0 {
+			kind = "trees" // restic caches only these packs.
+		}
+		files[kind] = m.path("repository/" + file)
+	}
+	return files
+}
+
+func TestCheckFailsWheneverAnotherMachineCannotRestore(t *testing.T) {
+	m := newBackupMachine(t)
+	m.startService("lp2pnode", "union").Stop()
+	m.succeed("lp2pnode-backup save")
+	m.succeed("restic restore --no-lock latest --target cached; chmod -R u+w repository")
+	files := m.repositoryFiles()
+	if len(files) != 6 {
+		t.Fatalf("want a config, a key, a snapshot, an index, and packs of trees and of data, got %q", files)
+	}
+	// With an older backup, there is one that could pass for the latest.
+	m.succeed(`tags=$(restic snapshots --json | sed -E 's/.*"tags":\[([^]]*)\].*/\1/; s/"//g')
+		cd cached; restic backup --time "2020-01-01 00:00:00" --tag "$tags" snapshot`)
+
+	positions := []int{20} // The first blob of a pack is needed, whereas its header at the end is not.
+	if tier.Asked(tier.Long) {
+		positions = append(positions, 0, 100, -1)
+	}
+	for kind, file := range files {
+		sound, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, at := range positions {
+			if kind == "keys" && i == 0 {
+				at = len(sound) - 20 // The beginning of a key is only a description.
+			}
+			damaged := []byte(string(sound))
+			damaged[(at+len(sound))%len(sound)] ^= 1
+			if err := os.WriteFile(file, damaged, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			what := fmt.Sprintf("byte %d of a file of kind %s", at, kind)
+			_, errOfRestore := m.shell("rm -rf restored; restic restore --no-cache --no-lock latest --target restored; diff -r cached restored")
+			out, errOfCheck := m.shell("lp2pnode-backup check lp2pnode")
+			switch {
+			case errOfRestore == nil && i == 0:
+				t.Errorf("%s: the damage does no harm", what)
+			case errOfRestore != nil && errOfCheck == nil:
+				t.Errorf("%s: a restore fails, but the check passes:\n%s", what, out)
+			case errOfCheck != nil && !strings.Contains(out, "a new backup does not help"):
+				t.Errorf("%s: the check gives no advice:\n%s", what, out)
+			}
+		}
+		if err := os.WriteFile(file, sound, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	m.succeed("RESTIC_CACHE_DIR=$PWD/unused lp2pnode-backup check lp2pnode; test ! -e unused", "can restore")
+	m.succeed("echo damage >"+files["index"]+"; lp2pnode-backup restore lp2pnode", "lp2pnode is restored") // The cache rescues it.
+}
+
+func TestNightlyJobWaitsAnHourForItsLock(t *testing.T) {
+	m := newBackupMachine(t)
+	m.startService("lp2pnode", "union").Stop()
+	m.succeed(`exec 8>lp2pnode-backup.lock; flock 8
+		lp2pnode-backup save 8>&- | { read -r line; echo "$line"; ls repository/snapshots | wc -l; flock --unlock 8; cat; }`,
+		"waits for up to an hour.\n0\n", "Stored: lp2pnode")
+
+	m.write("bin/flock", "#!/bin/bash\necho flock $*; exit 1")
+	m.fail("lp2pnode-backup save", "flock --timeout 3600 9\nlp2pnode-backup: another backup, check or restore is running, and has not ended within an hour")
+}
