@@ -4,21 +4,28 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
 // locatingSettings decide which data directory a command uses, so the file in that directory has no say in them.
 var locatingSettings = []string{"data-dir", "ephemeral", "genesis"}
 
-// readsSettingsIn reports whether the command reads the settings file of its data directory.
+// storeSettings say how much memory and disk the store may use, also while no node runs.
+var storeSettings = []string{"profile", "cache-mib", "min-free-mib"}
+
+// readsSettingsIn reports whether the command reads the whole settings file of its data directory. Other commands take
+// what they need with applyDirectorySettings.
 func (l *location) readsSettingsIn(dir string) bool {
 	switch {
 	case !l.isDecided, l.facts.Ephemeral:
@@ -57,14 +64,54 @@ func (s *settings) addDirectorySettings(values map[string]value) error {
 		return err
 	}
 	s.directoryFile = file
+	replaceDefaults(values, saved)
+	return nil
+}
+
+// replaceDefaults gives each setting that the user has not given its value from the settings file of a data directory.
+func replaceDefaults(values, saved map[string]value) {
 	for name, v := range saved {
 		if values[name].source == fromDefault {
 			values[name] = value{v.text, fromDirectory, v.where}
 		}
 	}
-	return nil
 }
 
+// applyDirectorySettings is for a command that works in a data directory without running its node. It returns cfg with
+// the named settings as the node would have them. An error in the settings file is only worth a warning, because it
+// must not prevent a backup or a repair.
+func (s *settings) applyDirectorySettings(stderr io.Writer, cfg node.Config, names ...string) node.Config {
+	file := filepath.Join(cfg.DataDir, datadir.SettingsName)
+	_, err := os.Lstat(file)
+	hasFile := cfg.DataDir != "" && err == nil
+	if !hasFile || s.namedFile() != "" {
+		return cfg
+	}
+	values, _ := s.resolve() // Only a named file could make it fail.
+	saved, errOfFile := s.readDirectorySettings(file)
+	replaceDefaults(values, saved)
+	o := &options{node: cfg, memory: s.memory, env: s.env, values: values}
+	if cmp.Or(s.apply(o, names), errOfFile) != nil {
+		fmt.Fprintf(stderr, "warning: %s has an error, so this command may miss a setting in it (%s): run lp2pnode config check %s\n",
+			printable(file), strings.Join(names, ", "), printable(shellQuote(file)))
+	}
+	return o.node
+}
+
+// warnOfSettingsLeftBehind runs when found or join gives its chain a new directory, to which the settings of the usual
+// directory do not apply.
+func (s *settings) warnOfSettingsLeftBehind(stderr io.Writer, dir string) {
+	usual := s.location.Usual.Dir
+	file := filepath.Join(usual, datadir.SettingsName)
+	hasOwnSettings := s.directoryFile != "" || s.namedFile() != ""
+	if usual == "" || hasOwnSettings || !exists(file) {
+		return
+	}
+	fmt.Fprintf(stderr, "warning: the settings in %s do not apply to this chain: copy those that it needs to %s, and restart the node\n",
+		printable(file), printable(filepath.Join(dir, datadir.SettingsName)))
+}
+
+// readDirectorySettings returns the values that it could read, even together with an error.
 func (s *settings) readDirectorySettings(file string) (map[string]value, error) {
 	raw, err := readInput(file, nil, maxConfigBytes)
 	if err != nil {
@@ -72,7 +119,7 @@ func (s *settings) readDirectorySettings(file string) (map[string]value, error) 
 	}
 	saved, err := parseConfig(file, raw, s.table)
 	if err != nil {
-		return nil, err
+		return saved, err
 	}
 	var wrong problems
 	for _, name := range locatingSettings {
@@ -81,7 +128,7 @@ func (s *settings) readDirectorySettings(file string) (map[string]value, error) 
 		}
 	}
 	if len(wrong) > 0 {
-		return nil, usageError{wrong}
+		return saved, usageError{wrong}
 	}
 	return saved, nil
 }

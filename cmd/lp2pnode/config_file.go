@@ -24,7 +24,7 @@ const maxConfigBytes = 64 << 10
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // parseConfig reads a TOML file whose keys are settings. Its error names every wrong key
-// and type with its line.
+// and type with its line. Even then, it returns the values that it could read.
 func parseConfig(path string, raw []byte, table []setting) (map[string]value, error) {
 	raw = []byte(lineEnds.Replace(string(raw)))
 	var tree map[string]any
@@ -41,8 +41,11 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	}
 	values := map[string]value{}
 	var wrong problems
-	for _, key := range slices.SortedFunc(maps.Keys(tree), func(a, b string) int { return lineOf(raw, a) - lineOf(raw, b) }) {
-		where := fmt.Sprintf("%s:%d", path, lineOf(raw, key))
+	keys := slices.Sorted(maps.Keys(tree))
+	lines := linesOf(raw, keys)
+	slices.SortStableFunc(keys, func(a, b string) int { return lines[a] - lines[b] })
+	for _, key := range keys {
+		where := fmt.Sprintf("%s:%d", path, lines[key])
 		i := slices.Index(names, settingNamed(key))
 		if i < 0 {
 			wrong = append(wrong, fmt.Errorf("%s: unknown key %.60q%s", where, key, didYouMean(key, names)))
@@ -53,8 +56,9 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 			wrong = append(wrong, fmt.Errorf("%s: %s: want %s, got %.60q", where, key, table[i].kind, fmt.Sprint(tree[key])))
 			continue
 		}
-		if thousands.Match(lineAt(raw, lineOf(raw, key))) {
+		if thousands.Match(lineAt(raw, lines[key])) {
 			wrong = append(wrong, fmt.Errorf("%s: %s: TOML reads this number as %s: write it without a point", where, key, text))
+			continue
 		}
 		if earlier, twice := values[names[i]]; twice && earlier.text != text {
 			wrong = append(wrong, fmt.Errorf("%s: %s is another name of the setting in %s: keep only one of them", where, key, earlier.where))
@@ -62,7 +66,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 		values[names[i]] = value{text, fromFile, where}
 	}
 	if len(wrong) > 0 {
-		return nil, usageError{wrong}
+		return values, usageError{wrong}
 	}
 	return values, nil
 }
@@ -98,13 +102,22 @@ func lineAt(raw []byte, number int) []byte {
 	return lines[min(max(number, 1), len(lines))-1]
 }
 
-// lineOf returns the first line that begins with a key, or 1.
-func lineOf(raw []byte, key string) int {
-	at := regexp.MustCompile(`(?m)^[\t ["']*` + regexp.QuoteMeta(key) + `([^\w-]|$)`).FindIndex(raw)
-	if at == nil {
-		return 1
+// lineStart matches what may stand before a key, and the first word of a bare or quoted key.
+var lineStart = regexp.MustCompile(`^[\t ["']*([\pL\pN_-]*)`)
+
+// linesOf returns for each key the first line that begins with its first word, or 1.
+func linesOf(raw []byte, keys []string) map[string]int {
+	firstLines := map[string]int{}
+	for i, line := range slices.Backward(strings.Split(string(raw), "\n")) {
+		if word := lineStart.FindStringSubmatch(line)[1]; word != "" {
+			firstLines[word] = i + 1
+		}
 	}
-	return 1 + bytes.Count(raw[:at[0]], []byte("\n"))
+	lines := map[string]int{}
+	for _, key := range keys {
+		lines[key] = max(1, firstLines[lineStart.FindStringSubmatch(key)[1]])
+	}
+	return lines
 }
 
 // fromTOML returns a decoded value as text, if it has the right type.

@@ -76,7 +76,7 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		if err := o.location.useDirectory(c.err); err != nil {
 			return err
 		}
-		d, err := node.OpenDirectory(o.node, access())
+		d, err := c.openDirectory(o, access())
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
 			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
 		} else if ok {
@@ -87,6 +87,11 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		return errors.Join(serveDirectory(ctx, d, run, args), d.Close())
 	}
 	return cmd
+}
+
+// openDirectory opens the data directory with the limits that its node would give the store.
+func (c *cli) openDirectory(o *options, access node.Access) (*node.Directory, error) {
+	return node.OpenDirectory(c.settings.applyDirectorySettings(c.err, o.node, storeSettings...), access)
 }
 
 // askNode calls run with a running node, which must match the flags --genesis and --data-dir.
@@ -137,7 +142,7 @@ func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error
 		return err
 	}
 	isNew := !hasChain(o.node.DataDir)
-	d, err := node.OpenDirectory(o.node, access)
+	d, err := c.openDirectory(o, access)
 	if err != nil {
 		return o.openError(stopFirst(err))
 	}

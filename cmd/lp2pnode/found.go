@@ -204,6 +204,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 		}
 	}
 	if s == nil || !hasChain(p.options.node.DataDir) {
+		p.settings.warnOfSettingsLeftBehind(p.err, p.options.node.DataDir)
 		isNew := !userdir.IsUsed(p.options.node.DataDir)
 		if s, err = p.settle(ctx, s, agree); err != nil {
 			return directoryError(err)
@@ -395,11 +396,20 @@ func (o *options) nameAfterOrganisation() {
 	if o.given("name") || o.ephemeral || o.node.DataDir == "" {
 		return
 	}
-	name := value{cmp.Or(o.applicantName, applicant.SavedName(vfs.Default, o.node.DataDir)), fromDefault, datadir.OrganisationName}
-	if s, _ := founding.Load(vfs.Default, o.node.DataDir); s != nil && name.text == "" { // the start reports damage
-		name = value{s.Own.Organisation, fromDefault, founding.FileName}
+	name := value{o.applicantName, fromDefault, datadir.OrganisationName}
+	if name.text == "" {
+		name = savedName(o.node.DataDir)
 	}
 	if name.text != "" && o.setName(name.text) == nil {
 		o.values["name"] = name
 	}
+}
+
+// savedName returns the default name of the node in a data directory, whose text is "" if it has none.
+func savedName(dir string) value {
+	name := value{applicant.SavedName(vfs.Default, dir), fromDefault, datadir.OrganisationName}
+	if s, _ := founding.Load(vfs.Default, dir); s != nil && name.text == "" { // the start reports damage
+		name = value{s.Own.Organisation, fromDefault, founding.FileName}
+	}
+	return name
 }

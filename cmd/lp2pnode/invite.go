@@ -241,6 +241,7 @@ func (c *cli) joinChain(ctx context.Context, to destination) error {
 		if params, err = to.prepare(o); err != nil {
 			return err
 		}
+		c.settings.warnOfSettingsLeftBehind(c.err, o.node.DataDir)
 		if err := c.handOverDefault(ctx); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -13,7 +14,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/sshagent"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -28,6 +31,15 @@ func (o *options) setNodeKeyAgent(id string) error {
 // withNodeKey is withDataDir for a command that gives a node its identity.
 func (c *cli) withNodeKey(cmd *cobra.Command, run action) *cobra.Command {
 	return c.withDataDir(cmd, run, "node-key-agent")
+}
+
+// withKeyAgent returns cfg with the agent that the settings of its data directory name, if that has no node key yet.
+// Afterwards, node.key itself names the agent's key.
+func (s *settings) withKeyAgent(stderr io.Writer, cfg node.Config) node.Config {
+	if exists(filepath.Join(cfg.DataDir, datadir.NodeKeyName)) {
+		return cfg
+	}
+	return s.applyDirectorySettings(stderr, cfg, "node-key-agent")
 }
 
 // nodeKey returns the key of the node, which runs on this machine.

@@ -65,6 +65,7 @@ data directory.`,
 		}
 		aside := trial.NextAside(vfs.Default, dir)
 		had := datadir.SnapshotFiles(dir)
+		formerName := savedName(dir).text
 		ctx, seen := chainview.WatchRecoveries(ctx)
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
@@ -98,6 +99,9 @@ data directory.`,
 		}
 		if len(added) > 0 {
 			c.out.printf("The snapshot has added %s. Remove each key that does not belong on this machine.\n", strings.Join(added, ", "))
+		}
+		if name := savedName(dir).text; name != formerName && name != "" {
+			c.out.printf("The node's default name is now %s, like that of the node that has made the snapshot. If this is another node, give it its own with the setting name.\n", name)
 		}
 		if exists(aside) {
 			c.out.printf("The files of the built-in chain lan are now in %s.\n", aside)
