@@ -29,7 +29,7 @@ type paymentVector struct {
 }
 
 func withdrawnPayments() paymentVectors {
-	const payment, order = " (%s does not undo a payment, so the coins stay paid)", " (%s does not undo a governance transaction)"
+	const payment, order = " (%s does not undo a payment, so the coins stay paid)", " (%s does not undo a governance transaction or a payment to the system account)"
 	cases := []struct {
 		name   string
 		tx     chain.Transaction

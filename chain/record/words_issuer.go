@@ -105,7 +105,7 @@ func (r *report) sayNotUndone(successor string) string {
 	case "":
 		return ""
 	case chain.RegisterAddress:
-		return " (" + successor + " does not undo a governance transaction)"
+		return " (" + successor + " does not undo a governance transaction or a payment to the system account)"
 	}
 	return " (" + successor + " does not undo a payment, so the coins stay paid)"
 }

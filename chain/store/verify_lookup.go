@@ -15,6 +15,7 @@ import (
 // A scan reads the blocks of each table one after the other, whereas a seek relies on the table's index, and a lookup
 // also on its Bloom filter. Those can be wrong in spite of their checksums, and then hide a row, or show an older value
 // of it. A verification looks up every row, so that it needs no list of the kinds that the node reads in those ways.
+// It does not look up deleted rows, so it would miss a filter that hides a deletion.
 func (v view) checkedRows(low, high []byte) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		lookups, err := v.db.NewIter(nil)

@@ -95,6 +95,18 @@ func TestDoctorNotesTheSettingsOfAnotherUserWithoutReadingThem(t *testing.T) {
 	}
 }
 
+func TestAKeyFileThatOverridesTheAgentGetsAWarning(t *testing.T) {
+	for settings, warns := range map[string]bool{"node-key-agent = 'north'": true, "name = 'north'": false} {
+		dir := t.TempDir()
+		_, address, _ := execute(t, nil, "validator", "address", "--data-dir", dir)
+		write(t, filepath.Join(dir, datadir.SettingsName), settings)
+		status, again, errs := execute(t, nil, "validator", "address", "--data-dir", dir)
+		if status != exitSuccess || again != address || strings.Contains(errs, "uses the secret in") != warns {
+			t.Errorf("%s: want %s, got status %d, %s and %s", settings, address, status, again, errs)
+		}
+	}
+}
+
 func TestNewNodeKeyComesFromTheAgentThatTheDirectoryNames(t *testing.T) {
 	const agent, warning = "node-key-agent = 'north'\n", "may miss a setting in it (node-key-agent)"
 	for _, command := range []string{"validator address --data-dir", "genesis new g.json --chain-id union --consensus authority --validator"} {
@@ -125,7 +137,7 @@ func TestNewNodeKeyComesFromTheAgentThatTheDirectoryNames(t *testing.T) {
 		}
 	}
 	dir, _ := directoryWith(t, agent+"nonsense = 1")
-	if code, _, errs := execute(t, nil, "validator", "address", "--data-dir", dir); code != exitSuccess || errs != "" {
+	if code, _, errs := execute(t, nil, "validator", "address", "--data-dir", dir); code != exitSuccess || strings.Contains(errs, warning) {
 		t.Errorf("want the address of the existing key, got %d: %s", code, errs)
 	}
 }

@@ -36,10 +36,26 @@ func (c *cli) withNodeKey(cmd *cobra.Command, run action) *cobra.Command {
 // withKeyAgent returns cfg with the agent that the settings of its data directory name, if that has no node key yet.
 // Afterwards, node.key itself names the agent's key.
 func (s *settings) withKeyAgent(stderr io.Writer, cfg node.Config) node.Config {
-	if exists(filepath.Join(cfg.DataDir, datadir.NodeKeyName)) {
-		return cfg
+	path := filepath.Join(cfg.DataDir, datadir.NodeKeyName)
+	if !exists(path) {
+		return s.applyDirectorySettings(stderr, cfg, "node-key-agent")
 	}
-	return s.applyDirectorySettings(stderr, cfg, "node-key-agent")
+	onlyFileNamesAgent := cfg.NodeSigner == nil && s.applyDirectorySettings(io.Discard, cfg, "node-key-agent").NodeSigner != nil
+	if onlyFileNamesAgent && hasSecret(path) {
+		fmt.Fprintf(stderr, "warning: the settings name a key in ssh-agent, but this command uses the secret in %s: "+
+			"if that is another key, and no chain knows its address yet, remove the file and repeat the command\n", printable(path))
+	}
+	return cfg
+}
+
+// hasSecret reports whether the file of a node key has the key itself, and not only the name of an agent's key.
+func hasSecret(path string) bool {
+	raw, err := readInput(path, nil, keys.MaxBytes)
+	if err != nil {
+		return false
+	}
+	key, err := nodekey.Decode(raw, nil)
+	return err == nil && !key.IsExternal()
 }
 
 // nodeKey returns the key of the node, which runs on this machine.

@@ -245,7 +245,7 @@ bootstrap peers until it has the list.`,
 	})
 	remove := c.withAdmin(&cobra.Command{
 		Use:     "remove PEER",
-		Short:   "Remove a member by its peer ID. All members disconnect from it, and its invitation is revoked.",
+		Short:   "Remove a member by its peer ID. Its invitation is revoked, and all members disconnect from it unless it is a validator.",
 		Example: "  lp2pnode member remove 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		v, err := node.Validators(ctx) // fails on a chain without validators

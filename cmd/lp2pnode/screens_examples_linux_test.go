@@ -66,7 +66,7 @@ var offlineExamples = []screenExample{
 	{line: "doctor", mode: query, shows: "no node runs here"},
 	{line: "config --config node.toml", mode: query, shows: "北京节点"},
 	{line: "config check node.toml", shows: "node.toml"},
-	{line: "config check wrong.toml", status: exitUsage, shows: "nmae"},
+	{line: "config check wrong.toml", status: exitUsage, shows: "namme"},
 	{line: "genesis show", mode: query, shows: "lan"},
 	{line: "genesis hash", shows: "[0-9a-f]{64}"},
 	{line: "genesis new --chain-id printed", shows: "printed"},

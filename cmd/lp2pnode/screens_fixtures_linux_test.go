@@ -48,7 +48,7 @@ var screenFiles = map[string]string{
 	"app.log":                "启动 🚀\n" + screenValues["HOSTILE"] + "\n停止\n",
 	"follow.log":             "启动 🚀\n",
 	"node.toml":              "name = \"北京节点🚀\"\nblock-data = \"" + screenValues["TEXT"] + "\"\n",
-	"wrong.toml":             "nmae = \"北京节点🚀\"\nmax-peers = \"许多\"\n",
+	"wrong.toml":             "namme = \"北京节点🚀\"\nmax-peers = \"许多\"\n",
 	"lesson.toml":            "nodes = 2\n[[step]]\ndo = \"slow\"\n[[step]]\ndo = \"stop\"\n",
 }
 

@@ -34,6 +34,8 @@ payment, but its coins stay paid.`,
 			return errors.Join(err, abbrev.RequireFull(abbrev.Transaction, args[0]))
 		case jobCode(err) == job.CodeNoRecord:
 			return fmt.Errorf("%w; see lp2pnode history %s%s%s", err, shellQuote(args[0]), c.nodeFlags(), c.env.adviseOnPredecessors(ctx, s.node))
+		case jobCode(err) == job.CodeNotUndone && c.nodeFlags() != "":
+			return fmt.Errorf("%w (commands reach this node with%s)", err, c.nodeFlags())
 		case result == nil:
 			return err
 		case jobCode(result.Warning) == job.CodeLastBatch:

@@ -20,10 +20,14 @@ func checkIsRecord(ctx context.Context, node *client.Client, t *chain.Transactio
 			return refuseOrder(ctx, node, t)
 		}
 	}
-	if t.To != "" && t.Data == "" {
-		return errorf(CodeNotUndone, "transaction %s is a payment, which no command undoes, even while it is pending: ask the payee to send the coins back", t.ID().Short())
+	if t.To == "" || t.Data != "" {
+		return nil
 	}
-	return nil
+	advice := "ask the payee to send the coins back"
+	if t.To == chain.RegisterAddress {
+		advice = "nobody owns the system account of this chain, so the coins are lost"
+	}
+	return errorf(CodeNotUndone, "transaction %s is a payment, which no command undoes, even while it is pending: %s", t.ID().Short(), advice)
 }
 
 // refuseOrder returns the error for the withdrawal of an order, with the command that undoes the order.
@@ -54,15 +58,15 @@ func refuseOrder(ctx context.Context, node *client.Client, t *chain.Transaction)
 }
 
 // warnOfPayment sets the warning if the record that the caller withdraws is the text of a payment.
-func (w *withdrawal) warnOfPayment(ctx context.Context) (err error) {
+func (w *withdrawal) warnOfPayment(ctx context.Context) {
 	target := w.named
 	if target == nil {
+		var err error
 		if target, err = w.node.Transaction(ctx, w.last.ID); err != nil {
-			return err
+			return // A warning is not worth failing a withdrawal, and the verdict says the same.
 		}
 	}
 	if hasReceiver(target) {
 		w.warning = errorf(CodeNotUndone, "a withdrawal covers only the text of payment %s, so the coins stay paid to %s", target.ID.Short(), target.Transaction.To)
 	}
-	return nil
 }

@@ -144,3 +144,13 @@ func TestOrderClaimsNoEffectOnAMinedChain(t *testing.T) {
 		t.Errorf("want a vote that is sent but not done, got %+v, %v", result, err)
 	}
 }
+
+func TestAnotherKeyLearnsBothReasonsAgainstWithdrawingABond(t *testing.T) {
+	tx := chain.NewTransaction(chain.Transaction{From: payee, To: chain.RegisterAddress, Amount: 9})
+	for want, params := range map[string]chain.Params{"validator unbond 9": stakeChain, "the coins are lost": minedChain} {
+		_, err := Withdraw(t.Context(), nodeWith(t, params, payee, tx), &payerOn{params: params}, tx.ID().String(), "")
+		if codeOf(err) != CodeNotIssuer || !strings.Contains(err.Error(), want) {
+			t.Errorf("want the code %s and %q, got %v", CodeNotIssuer, want, err)
+		}
+	}
+}

@@ -69,7 +69,8 @@ function asOfEnd({ facts }) {
  */
 function sayNotUndone(to, successor) {
   if (to === "") return "";
-  return ` (${successor} does not undo ${to === REGISTER ? "a governance transaction" : "a payment, so the coins stay paid"})`;
+  const what = to === REGISTER ? "a governance transaction or a payment to the system account" : "a payment, so the coins stay paid";
+  return ` (${successor} does not undo ${what})`;
 }
 
 /** @type {import("./wordscontent.js").ReceiptPhrases} */
