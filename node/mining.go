@@ -89,6 +89,15 @@ func (p *miningPolicy) update() (blocked bool) {
 	return p.found.Holds()
 }
 
+// noExternalMining implements nodeWires.NoExternalMining. It asks the table itself, because a node that does not mine
+// has no miningPolicy. An operator who starts a miner has decided not to wait for a first peer.
+func (n *Node) noExternalMining() (code, why string) {
+	probes := n.conditions // a copy
+	probes[condition.Starting] = nil
+	found := probes.Why(condition.NoBlocks)
+	return found.Code(), found.Why
+}
+
 // runPolicy watches the clock and keeps the mining policy up to date, until ctx ends.
 func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 	for tick := time.Tick(lanSearch); ; {

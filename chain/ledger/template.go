@@ -19,6 +19,15 @@ const (
 // draftBytes is the space for transactions in a draft.
 const draftBytes = 4 << 10
 
+// A templateKind says for which miner a template is made.
+type templateKind int
+
+const (
+	ownTemplate      templateKind = iota // for the node's own miner
+	ownDraft                             // for that miner before its slot, with only the first few transactions
+	externalTemplate                     // for a miner outside the node, so the ledger does not remember it
+)
+
 // templates is what the ledger remembers from one block template to the next.
 type templates struct {
 	ledger  *Ledger
@@ -47,16 +56,25 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 // TemplateAt is Template for a miner that takes now as the present time. now must not be ahead of
 // the ledger's clock.
 func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
-	return l.template(miner, note, now, false)
+	return l.template(miner, note, now, ownTemplate)
 }
 
 // DraftAt is TemplateAt for a miner that asks for a new template when its slot begins, as miner.Signer
 // makes it do. Before that slot, the block has only the first few transactions, which costs much less.
 func (l *Ledger) DraftAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
-	return l.template(miner, note, now, l.rules.Params.ByTurns())
+	if !l.rules.Params.ByTurns() {
+		return l.template(miner, note, now, ownTemplate)
+	}
+	return l.template(miner, note, now, ownDraft)
 }
 
-func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft bool) (*chain.Block, <-chan struct{}, error) {
+// externalTemplate implements ledgerWires.ExternalTemplate.
+func (l *Ledger) externalTemplate(miner chain.Address, note string) (*chain.Block, error) {
+	b, _, err := l.template(miner, note, l.now(), externalTemplate)
+	return b, err
+}
+
+func (l *Ledger) template(miner chain.Address, note string, now time.Time, kind templateKind) (*chain.Block, <-chan struct{}, error) {
 	if miner == "" && !l.rules.Params.ByTurns() {
 		return nil, nil, errors.New("the miner of a template is empty: pass the address that gets the reward, such as the node's id")
 	}
@@ -89,20 +107,22 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft
 		space += minedBytes - signedBytes
 	}
 	var txs []*chain.Transaction
-	if draft && turn.Timestamp > uint64(now.UnixMilli()) {
+	if kind == ownDraft && turn.Timestamp > uint64(now.UnixMilli()) {
 		txs, err = l.templates.choose(&h, min(space, draftBytes))
 	}
 	if len(txs) == 0 { // an empty draft would make the miner rest, although a larger transaction may wait
 		txs, err = l.templates.choose(&h, space)
 	}
-	if errors.Is(err, chain.ErrInvalidState) {
+	if errors.Is(err, chain.ErrInvalidState) && kind != externalTemplate {
 		return nil, nil, fmt.Errorf("%w: send coins away from that account, or mine for another one (--miner-address)", err)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("choose transactions: %w", err)
 	}
 	h.TxCount, h.TxRoot = chain.TxSummary(txs)
-	l.templates.empty = len(txs) == 0
+	if kind != externalTemplate {
+		l.templates.empty = len(txs) == 0
+	}
 	return chain.NewBlock(h, txs), l.templates.stale.wait(), nil
 }
 

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+)
+
+func TestEachCauseThatStopsBlocksStopsExternalMinersExceptStarting(t *testing.T) {
+	for _, mine := range []bool{true, false} {
+		cfg := DefaultConfig()
+		cfg.MDNS = false
+		cfg.Mine = mine
+		n, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = n.Close() })
+		for _, cause := range condition.Causes() {
+			probe := n.conditions[cause]
+			n.conditions[cause] = func() string { return "the cause holds" }
+			var wantCode, wantWhy string
+			if row := cause.Row(); row.Effects&condition.NoBlocks != 0 && cause != condition.Starting {
+				wantCode, wantWhy = row.Code, "the cause holds"
+			}
+			if code, why := wiring.Of(n).NoExternalMining(); code != wantCode || why != wantWhy {
+				t.Errorf("mining %t, cause %d: want %q and %q, got %q and %q", mine, cause, wantCode, wantWhy, code, why)
+			}
+			n.conditions[cause] = probe
+		}
+	}
+}
+
+func TestOwnMinerStillWaitsForPeersAfterAnExternalOneHasAsked(t *testing.T) {
+	n := openWith(t, condition.Starting)
+	wiring.Of(n).NoExternalMining()
+	if !n.policy.update() {
+		t.Error("the own miner no longer waits")
+	}
+}
