@@ -19,7 +19,7 @@ import (
 //   - Pages of the allowed origins are the exception, but never have more rights than a reading token.
 //   - Clients on this machine may write. Others need the token, except for transactions, which
 //     their senders have signed.
-//   - /v1/admin, profiles and submitted blocks always need the token.
+//   - /v1/admin, profiles, templates and submitted blocks always need the token.
 //   - If the node is private, all other requests need a token too, also from this machine: a proxy
 //     that adds no header looks like a local program. isPublic has the exceptions.
 type access struct {
@@ -106,8 +106,8 @@ func needsToken(r *http.Request) bool { return isOperatorRoute(r.Method, r.URL.P
 
 // isOperatorRoute reports whether a route is only for those who have the token.
 func isOperatorRoute(method, path string) bool {
-	submitsBlock := method == http.MethodPost && path == blocksPath
-	return submitsBlock || strings.HasPrefix(path, adminPath) || strings.HasPrefix(path, debugPath)
+	isMining := path == templatePath || method == http.MethodPost && path == blocksPath
+	return isMining || strings.HasPrefix(path, adminPath) || strings.HasPrefix(path, debugPath)
 }
 
 func isRead(r *http.Request) bool {

@@ -84,7 +84,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
-		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
+		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status", "/v1/template",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
@@ -362,6 +362,8 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},
+		{"template", "/v1/template?miner=" + string(testAddress), nil, 200},
+		{"template", "/v1/template?miner=me", nil, 422},
 		{"submitBlock", "/v1/blocks", n.Rules().Genesis().Raw(), 200},
 		{"submitBlock", "/v1/blocks", []byte("{}"), 200},
 		{"explain", "/v1/explain", fresh.Raw(), 200},

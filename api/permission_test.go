@@ -71,7 +71,7 @@ func TestFoundedLedgerAnswersEachRouteByTheToken(t *testing.T) {
 				method = http.MethodHead
 			}
 			resp, body = call(t, method, url+path, reading)
-			if strings.HasPrefix(path, adminPath) || path == debugPath || method+" "+path == "POST /v1/blocks" {
+			if strings.HasPrefix(path, adminPath) || path == debugPath || path == templatePath || method+" "+path == "POST /v1/blocks" {
 				wantProblem(t, resp, body, http.StatusForbidden, "a reading token does not allow")
 			} else if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 				t.Errorf("a reader gets %s", body)

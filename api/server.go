@@ -59,14 +59,15 @@ const (
 
 // Paths that have limits or permissions of their own.
 const (
-	eventsPath  = "/v1/events"
-	adminPath   = "/v1/admin/"
-	blocksPath  = "/v1/blocks"
-	submitPath  = "/v1/transactions"
-	debugPath   = "/debug/pprof/"
-	livePath    = "/livez"
-	readyPath   = "/readyz"
-	metricsPath = "/metrics"
+	eventsPath   = "/v1/events"
+	adminPath    = "/v1/admin/"
+	blocksPath   = "/v1/blocks"
+	templatePath = "/v1/template"
+	submitPath   = "/v1/transactions"
+	debugPath    = "/debug/pprof/"
+	livePath     = "/livez"
+	readyPath    = "/readyz"
+	metricsPath  = "/metrics"
 )
 
 // Config configures a Server.
@@ -83,7 +84,7 @@ type Config struct {
 	Debug bool
 	// Extend adds further paths, which have the same limits and permissions. nil adds none.
 	Extend func(*http.ServeMux)
-	// Token allows writing from other machines, submitting blocks, and /v1/admin. Without one, none of these is possible.
+	// Token allows writing from other machines, fetching templates, submitting blocks, and /v1/admin. Without one, none of these is possible.
 	Token string
 	// Auth says whether reading needs a token: Token, that of the data directory, or a reading token.
 	Auth Auth

@@ -31,9 +31,10 @@ type access struct {
 
 // accessFor returns the access for a request. A read gets no token until the node demands it.
 func (c *Client) accessFor(method, path string) access {
+	isForOperator := strings.HasPrefix(path, adminPath) || strings.HasPrefix(path, templatePath)
 	if demanded := c.demanded.Load(); demanded != nil && c.localDir != nil {
 		return *demanded
-	} else if demanded != nil || method != http.MethodGet || strings.HasPrefix(path, adminPath) {
+	} else if demanded != nil || method != http.MethodGet || isForOperator {
 		return access{c.url, c.Token}
 	}
 	return access{url: c.url}

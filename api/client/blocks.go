@@ -75,6 +75,15 @@ func page[T interface{ Cursor() chain.Cursor }](ctx context.Context, c *Client, 
 
 // parseBlock parses a block and verifies its hash (protocol §4).
 func parseBlock(raw []byte) (*chain.Block, error) {
+	b, err := parseUnsealedBlock(raw)
+	if err != nil {
+		return nil, err
+	}
+	return b, checkHash(&b.Header)
+}
+
+// parseUnsealedBlock parses a block and verifies that its header matches its transactions.
+func parseUnsealedBlock(raw []byte) (*chain.Block, error) {
 	var wire struct {
 		chain.Header
 		Transactions []chain.Transaction `json:"transactions"`
@@ -93,7 +102,7 @@ func parseBlock(raw []byte) (*chain.Block, error) {
 	if count, root := chain.TxSummary(txs); count != b.TxCount || root != b.TxRoot {
 		return nil, fmt.Errorf("the transactions of block %s do not match its tx_root", b.Hash)
 	}
-	return b, checkHash(&b.Header)
+	return b, nil
 }
 
 // parseHeader parses a header and verifies its hash.

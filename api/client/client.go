@@ -26,6 +26,7 @@ const (
 	maxResponseBytes = 32 << 20         // a page of blocks and one more block
 	adminPath        = "/v1/admin/"
 	statusPath       = "/v1/status"
+	templatePath     = "/v1/template"
 	verifyPath       = "/v1/receipts/verify"
 	explainPath      = "/v1/explain"
 	submitPath       = "/v1/transactions"

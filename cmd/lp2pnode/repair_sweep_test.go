@@ -40,7 +40,7 @@ var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|g
 // queries has the parameters that a route requires.
 var queries = map[string]string{
 	"GET /v1/admin/adoption": "?version=2", "DELETE /v1/admin/adoption": "?version=2", "DELETE /v1/admin/removals": "?id={address}",
-	"GET /v1/lookup": "?q={id}",
+	"GET /v1/lookup": "?q={id}", "GET /v1/template": "?miner={address}",
 }
 
 // readingCommands read the chain of a running node. The first five also read a data directory. watch is

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+)
+
+const templateDescription = `Find the block's nonce and hash as in §4 of the protocol, change nothing else, and send it to
+POST /v1/blocks. Fetch a new template about once a second, because the tip, the mempool and the difficulty change. Status 503 means
+that the node produces no blocks at present, for example while it catches up. After status 409, asking again does not help:
+validators take turns on this chain, the ledger has ended, or the address cannot hold the reward.`
+
+type templateInput struct {
+	Miner chain.Address `query:"miner" required:"true" doc:"the address that gets the reward and the fees"`
+	Data  string        `query:"data" doc:"the miner's note, at most 256 bytes of UTF-8"`
+}
+
+// check returns a problem if no valid block could have these fields.
+func (in *templateInput) check() error {
+	if _, err := chain.ParseAddress(string(in.Miner)); err != nil {
+		return newProblem(http.StatusUnprocessableEntity, "query.miner: %v", err)
+	}
+	if len(in.Data) > chain.MaxNoteBytes {
+		return newProblem(http.StatusUnprocessableEntity, "query.data: want a note of at most %d bytes, got %d", chain.MaxNoteBytes, len(in.Data))
+	}
+	if !utf8.ValidString(in.Data) {
+		return newProblem(http.StatusUnprocessableEntity, "query.data: want a note in UTF-8, got %.60q", in.Data)
+	}
+	return nil
+}
+
+// template returns the next block without its nonce and hash, for a miner outside the node.
+func (h *handlers) template(_ context.Context, in *templateInput) (*output[canonicalJSON[block]], error) {
+	if err := in.check(); err != nil {
+		return nil, err
+	}
+	if params := &h.node.Rules().Params; params.ByTurns() {
+		return nil, newProblem(http.StatusConflict, "chain %q cannot be mined, because its validators take turns to sign the blocks; "+
+			"use a chain with proof of work", params.ChainID)
+	}
+	if code, why := wiring.Of(h.node).NoExternalMining(); why != "" {
+		return nil, noTemplate(code, why)
+	}
+	b, err := wiring.Of(h.node.Ledger()).ExternalTemplate(in.Miner, in.Data)
+	switch {
+	case errors.Is(err, chain.ErrFuture):
+		return nil, noTemplate("future_tip", err.Error())
+	case errors.Is(err, chain.ErrInvalidState):
+		return nil, newProblem(http.StatusConflict, "%v; send coins away from that account, or mine for another one", err)
+	case err != nil:
+		return nil, err
+	}
+	return ok(canonicalJSON[block](b.Raw())), nil
+}
+
+// noTemplate is the problem of a node that must not produce blocks. Every cause can pass, except for the end of the ledger.
+func noTemplate(code, why string) *problem {
+	if code == ending.Code {
+		return newProblem(http.StatusConflict, "%s", why).withCode(code)
+	}
+	p := newProblem(http.StatusServiceUnavailable, "the node produces no blocks at present: %s", why).withCode(code)
+	p.RetryAfter = retryAfter
+	return p
+}
