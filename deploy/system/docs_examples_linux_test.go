@@ -52,6 +52,8 @@ var examples = strings.NewReplacer(
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
+	"--chain-id class --difficulty 1000000", "--chain-id class --interval 500ms --difficulty 20000",
+	"--chain-id term", "--chain-id term --interval 500ms --difficulty 2000",
 	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
 	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
 )
