@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"strings"
@@ -91,19 +92,26 @@ func TestExternalTemplateLeavesOutWhatAnOwnRuleRefuses(t *testing.T) {
 	}
 }
 
-// BenchmarkExternalTemplateOfAFullPool measures how long a template holds the ledger's lock, which is all but the whole
-// call. The pool has its default size, and is full of small records, of which a block of 1 MiB takes the most.
+// BenchmarkExternalTemplateOfAFullPool measures how long a template holds the ledger's lock, which is nearly the whole
+// call. The pool has its default size, and is full of small records. They pay a fee, because free ones get only a part of it.
 func BenchmarkExternalTemplateOfAFullPool(b *testing.B) {
-	w := newWorldOn(b, vfs.NewMem(), func(p *chain.Params) { p.MaxBlockBytes = 1 << 20 })
-	for sender, isFull := 0, false; !isFull; sender++ {
-		seed := key(fmt.Sprint("sender ", sender))
-		txs := make([]*chain.Transaction, 16)
-		for nonce := range txs {
-			txs[nonce] = w.rules.Sign(chain.Transaction{Nonce: uint64(nonce), Data: "20.5 °C"}, seed)
+	const senders, recordsOfEach = 4000, 16
+	w := newWorldOn(b, vfs.NewMem(), func(p *chain.Params) {
+		p.MaxBlockBytes = 1 << 20
+		for sender := range senders {
+			public := ed25519.NewKeyFromSeed(key(fmt.Sprint(sender))).Public().(ed25519.PublicKey)
+			p.Allocations[chain.AddressOf(public)] = recordsOfEach
 		}
-		before := w.ledger.Pool().Len()
-		w.ledger.Transactions().AddTransactions(fromAPI, txs...)
-		isFull = w.ledger.Pool().Len() < before+len(txs)
+	})
+	for sender := range senders {
+		txs := make([]*chain.Transaction, recordsOfEach)
+		for nonce := range txs {
+			txs[nonce] = w.rules.Sign(chain.Transaction{Nonce: uint64(nonce), Fee: 1, Data: "20.5 °C"}, key(fmt.Sprint(sender)))
+		}
+		w.ledger.Transactions().AddTransactions(fromAPI, txs...) // The pool refuses the last ones.
+	}
+	if w.ledger.Pool().Len() == senders*recordsOfEach {
+		b.Fatal("the pool is not full")
 	}
 	template := w.externalTemplate()
 	for b.Loop() {
