@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"net/http"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -12,6 +13,7 @@ import (
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 type transactionInput struct {
@@ -133,9 +135,13 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 		return nil, err
 	}
 	outcomes := make([]client.Outcome, len(lines))
+	partBytes := submittedBytes
+	if wiring.Of(h.node.Ledger().Transactions()).NeedsWholeBatch {
+		partBytes = math.MaxInt
+	}
 	for first := 0; first < len(lines); {
 		end := first
-		for size := 0; end < len(lines) && size < submittedBytes; end++ {
+		for size := 0; end < len(lines) && size < partBytes; end++ {
 			size += len(lines[end])
 		}
 		h.submitLines(ctx, lines[first:end], outcomes[first:end])

@@ -37,12 +37,15 @@ type testNode struct {
 	api *client.Client
 }
 
-func newTestNode(t *testing.T) *testNode {
+func newTestNode(t *testing.T, changes ...func(*node.Config)) *testNode {
 	cfg := nodetest.Config()
 	cfg.Mine = true // so it needs no peers; it does not run
 	p := &cfg.Params
 	p.Timestamp, p.InitialDifficulty, p.MaxBlockBytes, p.MaxDataBytes = 1_700_000_000_000, 2, 16_384, 2000
 	p.Allocations = map[chain.Address]uint64{owner: 1000}
+	for _, change := range changes {
+		change(&cfg)
+	}
 	n := nodetest.Open(t, cfg)
 	server := httptest.NewServer(api.New(n, api.Config{}))
 	t.Cleanup(server.Close)

@@ -16,6 +16,9 @@ type submitWires struct {
 	Submit func(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error
 	// TakeUnblocked is like UnblockedTransactions, but returns those of reverted blocks separately.
 	TakeUnblocked func() (reverted, others []*chain.Transaction)
+	// NeedsWholeBatch is set if the program has a rule for transactions. A client's batch must then not be split,
+	// because a refusal by that rule also decides about the sender's later transactions.
+	NeedsWholeBatch bool
 }
 
 type submitWired = wiring.Wires[submitWires]

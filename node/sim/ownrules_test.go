@@ -13,22 +13,25 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
+// withOwnRule refuses transactions with the text "bad", and panics for the text "panic".
+func withOwnRule(cfg *node.Config) {
+	cfg.CheckTransaction = func(tx chain.Transaction, _ uint64) error {
+		switch tx.Data {
+		case "bad":
+			return errors.New("a bad text")
+		case "panic":
+			panic("a bug")
+		}
+		return nil
+	}
+}
+
 // softFork starts a plain node 0, two nodes with a rule, and a plain node 3 that cannot reach the first.
 func softFork(t *testing.T) *Sim {
 	s := topology{nodes: 4, reaches: func(low, high int) bool { return high-low < 3 }}.start(t, 1)
 	for _, n := range s.Nodes[1:3] {
 		s.Leave(n)
-		n.configure = func(cfg *node.Config) {
-			cfg.CheckTransaction = func(tx chain.Transaction, _ uint64) error {
-				switch tx.Data {
-				case "bad":
-					return errors.New("a bad text")
-				case "panic":
-					panic("a bug")
-				}
-				return nil
-			}
-		}
+		n.configure = withOwnRule
 		s.Restart(n)
 	}
 	time.Sleep(30 * time.Second)

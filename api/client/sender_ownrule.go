@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// On a chain without validators, a program that embeds the node can have rules of its own, whose refusals signBatch
+// cannot foresee. The node then also refuses the key's later transactions of the same request for their nonces, and
+// handleRefusal has them signed again. This file has the cases in which that is not enough.
+
+// ruleOwn is the Problem.Rule of all rules of an embedding program.
+const ruleOwn = "own"
+
+func breaksOwnRule(err error) bool {
+	p := refusal(err)
+	return p != nil && p.Rule == ruleOwn
+}
+
+// mustBeginBatch reports whether t would suffer from a refusal in a batch of so many bytes that ends with last.
+func (d *driver) mustBeginBatch(t chain.Transaction, last *chain.Transaction, size int) bool {
+	if hasValidators(d.rules) {
+		return false
+	}
+	if t.Amount > 0 && last.Amount == 0 { // A payment is never signed again.
+		return true
+	}
+	return size+len(chain.NewTransaction(t).Raw()) > maxBatchBytes // In a second request, it would wait behind the gap.
+}
+
+// releaseNonces acts on a refusal by a program's rule that came only when the transaction was submitted again, because
+// the first answer was lost. It refuses the items of that transaction, and has the later records signed again.
+//
+// All nodes run the same rule, so the first submission has had the same answer, unless the rule has begun since then.
+// An item therefore keeps its nonce if a node has ever been seen to hold its transaction, or if one holds it now.
+func (d *driver) releaseNonces(ctx context.Context, refused *chain.Transaction, why error) error {
+	isRefused := func(it *item) bool { return it.Transaction.ID() == refused.ID() }
+	var items []*item
+	lost := map[chain.Hash]bool{}
+	for _, it := range d.filter((*item).inFlight) {
+		mayMove := it.Transaction.Nonce > refused.Nonce && it.canChangeNonce()
+		if it.wasPending || !isRefused(it) && !mayMove {
+			continue
+		}
+		isLost, err := d.client.IsLost(ctx, it.Transaction.ID())
+		if err != nil { // The next round submits the refused transaction again, and so comes back here.
+			d.delay = err
+			return nil
+		}
+		if isLost {
+			items = append(items, it)
+			lost[it.Transaction.ID()] = true
+		}
+	}
+	// The outbox comes first, because a record that is signed again must not be forwarded with its old nonce.
+	if err := d.box.Remove(lost); err != nil {
+		return err
+	}
+	for _, it := range items {
+		if isRefused(it) {
+			d.refuse(it, why)
+		} else {
+			d.set(it, Sent{})
+		}
+		d.again = true
+	}
+	return nil
+}
+
+// canChangeNonce reports whether the driver may sign an item with another nonce once its transaction is lost.
+func (it *item) canChangeNonce() bool { return it.want.Amount == 0 && !it.pinned && !it.resumed }
