@@ -42,6 +42,8 @@ func (n *Node) facts() *health.Facts {
 		Identity: n.identityFacts(),
 		Limits:   n.limitFacts(),
 		Finality: n.finalityFacts(),
+
+		BrokenRule: n.brokenRule(),
 	}
 	if d := n.connector.Duplicate(); d != nil && !d.Yield {
 		f.Identity.Copied = d.String()

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -102,6 +104,49 @@ func TestOwnRulesApplyToImportsButNotToStoredBlocks(t *testing.T) {
 	}
 	_, err := empty.Ledger().Import(t.Context(), strings.NewReader(fmt.Sprintf("%s\n%s\n", n.Rules().Genesis().Raw(), old.Raw())), nil)
 	requireOwnRule(t, err)
+}
+
+func TestStoredBlockThatBreaksARuleIsAWarningUntilItLeavesTheBestChain(t *testing.T) {
+	t.Parallel()
+	cfg := nodetest.Config()
+	cfg.FS = vfs.NewMem()
+	cfg.DataDir = "/data"
+	cfg.Mine = true
+	n := &nodetest.Node{Node: nodetest.Open(t, cfg)}
+	inMemory := nodetest.Config()
+	inMemory.Params = cfg.Params
+	rival := &nodetest.Node{Node: nodetest.Open(t, inMemory)}
+	add := func(b *chain.Block, to ...*nodetest.Node) {
+		t.Helper()
+		for _, n := range to {
+			if _, err := n.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, b); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	add(nextBlock(t, n, "good"), n, rival)
+	add(nextBlock(t, n, "bad"), n)
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	var log bytes.Buffer
+	cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	n.Node = nodetest.Open(t, withOwnRules(cfg))
+	isBroken := func(c node.Check) bool { return c.Code == "rule_broken" }
+	for _, want := range []string{"block 2: rule own: a bad text", "chain rollback 1 --data-dir"} {
+		if !strings.Contains(log.String(), want) || !strings.Contains(fmt.Sprint(n.Warnings()), want) {
+			t.Errorf("want %q in the log and in a warning, got %q and %v", want, &log, n.Warnings())
+		}
+	}
+	if !node.Healthy(n.Checks()) || !slices.ContainsFunc(n.Warnings(), isBroken) {
+		t.Errorf("want a ready node with a warning, got %v and %v", n.Checks(), n.Warnings())
+	}
+	add(nextBlock(t, rival, "good"), rival, n)
+	add(nextBlock(t, rival, "good"), rival, n)
+	if slices.ContainsFunc(n.Warnings(), isBroken) {
+		t.Errorf("the warning outlasts a reorg: %v", n.Warnings())
+	}
 }
 
 func TestOwnRulesNeedAMinedChainOfOnesOwn(t *testing.T) {

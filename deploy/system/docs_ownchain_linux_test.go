@@ -46,4 +46,9 @@ func (r *reader) followOwnChain() {
 	await(`WARN block breaks a rule height=2 .*rule own: .*Hello`)
 	await(`peer penalized .*rule own`)
 	r.stop()
+
+	out, err := r.shell(t.Context(), "exec ./ownrule sensors.json plain").CombinedOutput()
+	if warning := regexp.MustCompile(`at block 2: rule own: "Hello" .*chain rollback 1 --data-dir .*plain'?\n$`); err == nil || !warning.Match(out) {
+		t.Errorf("want the program to stop with a warning about the plain node's block, got %v:\n%s", err, out)
+	}
 }

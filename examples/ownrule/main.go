@@ -60,6 +60,11 @@ func run(genesis, dir string, peers []string) error {
 		return err
 	}
 	defer n.Close()
+	for _, warning := range n.Warnings() {
+		if warning.Code == "rule_broken" {
+			return fmt.Errorf("%s; %s", warning.Detail, warning.Fix)
+		}
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -42,6 +42,7 @@ func scenes() []scene {
 		of("closed store", playClosedStore, condition.StoreUnreadable),
 		of("lost blocks", playLostBlocks, condition.LostBlocks),
 		of("forged quick copy", playForgedQuickCopy, condition.StoreUnverified, condition.WrongCopy),
+		of("new rule", playNewRule, condition.RuleBroken),
 		of("absent bootstrap peer", playAbsentBootstrapPeer, condition.NoPeers, condition.PeerUnreachable, condition.MiningPaused, condition.NoNewBlocks),
 		of("absent remembered peer", playAbsentRememberedPeer, condition.RememberedUnreachable),
 		of("peer in another network", playPeerInAnotherNetwork, condition.Unreachable),
@@ -118,6 +119,17 @@ func playHealthyLedger(w *witness) {
 	w.sees(s.Nodes[0])
 	time.Sleep(2 * time.Minute)
 	w.sees(s.Nodes[2])
+}
+
+func playNewRule(w *witness) {
+	s := newMinedChain(w, 1)
+	n := s.Nodes[0]
+	s.start(n)
+	s.mineWith(n, []*chain.Transaction{s.sign(unsignedRecord(1, "bad"))})
+	s.Leave(n)
+	n.configure = withOwnRule
+	s.Restart(n)
+	w.sees(n, condition.RuleBroken)
 }
 
 func playFullDisk(w *witness) {

@@ -31,6 +31,8 @@ type Facts struct {
 	Identity Identity
 	Limits   []Limit
 	Finality *Finality // nil on a chain without validators
+
+	BrokenRule *BrokenRule // nil unless a block of the best chain is known to break a rule of the embedding program
 }
 
 // Peers is what the node knows of its connections.

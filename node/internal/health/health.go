@@ -108,7 +108,7 @@ func Warnings(f *Facts) []Check {
 	}
 	return slices.Concat(
 		LostKey(f.Identity), warnCopiedKey(f), warnRemembered(f), probed, warnOpenMembers(f), warnRecovery(f), warnUnverified(f),
-		warnMining(f), warnPeers(f), warnMissing(f), warnContradictions(f), ConflictingBlocks(f), Growth(f),
+		RuleBroken(f.BrokenRule), warnMining(f), warnPeers(f), warnMissing(f), warnContradictions(f), ConflictingBlocks(f), Growth(f),
 		warnLimits(f),
 	)
 }

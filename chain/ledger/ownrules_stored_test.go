@@ -1,0 +1,96 @@
+package ledger_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+)
+
+// wantBrokenRule compares what Open has found with the height of a block and the lowest checked height.
+func (w *world) wantBrokenRule(height, checkedFrom uint64) {
+	w.t.Helper()
+	found := wiring.Of(w.ledger).BrokenRule
+	if found == nil || found.Block.Height != height || found.CheckedFrom != checkedFrom || !errors.Is(found.Reason, chain.ErrInvalid) {
+		w.t.Errorf("want block %d of those from %d on, got %+v", height, checkedFrom, found)
+	}
+}
+
+// reopenWithHeaderRule opens the ledger again with a rule for headers, and returns what it logs.
+func (w *world) reopenWithHeaderRule(check func(chain.Header) error) *bytes.Buffer {
+	w.t.Helper()
+	log := &bytes.Buffer{}
+	cfg := ledger.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
+	wiring.Of(&cfg).CheckHeader = check
+	var err error
+	if w.ledger, err = ledger.Open(w.store, w.rules, cfg); err != nil {
+		w.t.Fatal(err)
+	}
+	return log
+}
+
+func refuseEachHeader(chain.Header) error { return errors.New("no blocks") }
+
+func TestOpenFindsTheLowestStoredBlockThatBreaksARule(t *testing.T) {
+	w := newWorld(t)
+	for nonce, text := range []string{"good", "bad", "panic", "good", "bad", "good"} {
+		w.extend(w.text("alice", uint64(nonce), text))
+	}
+	w.reopenWithRule(refuseBadTexts)
+	w.wantBrokenRule(2, 1)
+	w.reopenWithHeaderRule(refuseEachHeader)
+	w.wantBrokenRule(1, 1)
+
+	log := w.reopenWithHeaderRule(func(chain.Header) error { panic("a bug of the program") })
+	if found := wiring.Of(w.ledger).BrokenRule; found != nil || strings.Count(log.String(), "\n") != 1 {
+		t.Errorf("want no block and one line in the log after panics, got %+v and %s", found, log)
+	}
+}
+
+func TestOpenReadsNoBlocksWithoutOwnRules(t *testing.T) {
+	w := newWorld(t)
+	w.extend(w.text("alice", 0, "good"))
+	w.read = func() { t.Error("a block was read") }
+	w.reopen(smallPool)
+	w.read = nil
+}
+
+func TestOpenChecksAtMostTenThousandBlocks(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	w := newWorld(t)
+	var blocks []*chain.Block
+	parent := "g"
+	for i := range 10_002 {
+		name := fmt.Sprint("#", i)
+		blocks = append(blocks, w.grow(name, parent))
+		parent = name
+	}
+	w.now = w.now.AddDate(0, 0, 1)
+	if _, err := w.ledger.AddBlocks(fromSync, blocks...); err != nil {
+		t.Fatal(err)
+	}
+	w.reopenWithHeaderRule(refuseEachHeader)
+	w.wantBrokenRule(3, 3)
+}
+
+func TestOpenChecksAtMost64MB(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	w := newWorldOn(t, vfs.NewMem(), func(p *chain.Params) {
+		p.MaxBlockBytes = 8 << 20
+		p.MaxDataBytes = 8 << 20
+	})
+	for nonce := range uint64(9) {
+		w.extend(w.text("alice", nonce, strings.Repeat("x", 7_200_000)))
+	}
+	w.reopenWithHeaderRule(refuseEachHeader)
+	w.wantBrokenRule(2, 2)
+}
