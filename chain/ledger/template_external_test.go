@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -89,6 +90,15 @@ func TestExternalTemplateLeavesOutWhatAnOwnRuleRefuses(t *testing.T) {
 	w.extend()
 	if got := w.externalTemplate().Transactions; len(got) != 1 || got[0].ID() != record.ID() {
 		t.Errorf("want the record alone, got %d transactions", len(got))
+	}
+}
+
+func TestExternalTemplateIsNoDraftEvenIfItsTimestampIsAhead(t *testing.T) {
+	w := newWorld(t)
+	w.now = time.UnixMilli(startMS) // The next block has to be later than genesis.
+	w.mustSubmit(w.records("bob", 0, 10, 0)...)
+	if got := w.externalTemplate().TxCount; got != 10 {
+		t.Errorf("want all 10 records, got %d", got)
 	}
 }
 
