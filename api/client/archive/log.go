@@ -46,6 +46,9 @@ func RecordLines(ctx context.Context, s Sender, lines io.Reader, receiptFile str
 // recorded if the log is compressed, if it has the name of a rotated log beside its successor, or
 // with Options.Finished. With Options.Follow, RecordLog goes on until ctx ends.
 //
+// With Options.Follow, logFile may also be a pattern with a *, as for filepath.Match, if the program begins a
+// dated file at each rotation. The first call begins with the newest match.
+//
 // A new receipt file has every line, so only those who can read the log can read it.
 //
 // The file may be a pipe. If that has another first line than the receipt file, it is appended.

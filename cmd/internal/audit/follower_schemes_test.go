@@ -152,6 +152,18 @@ type rotation struct {
 	target  string // of the link app.log, or ""
 	pattern string // that the user has to give
 	rotate  func(*disk)
+
+	dated, followed string // the layout of the names of a program without a fixed one, and their pattern
+}
+
+// datedFiles is the rotation of a program that begins a file with the next date.
+func datedFiles(name, layout, pattern string) rotation {
+	return rotation{name: name, dated: layout, followed: pattern, rotate: func(d *disk) {
+		old := d.present()
+		old.names = append(old.names, old.path)
+		d.create(d.day().Format(layout))
+		d.pack(old, len(d.files)%2 == 0)
+	}}
 }
 
 var rotations = []rotation{
@@ -230,6 +242,14 @@ var rotations = []rotation{
 		d.shift("app-%d.log")
 		d.pack(d.replace("app-1.log"), false)
 	}},
+	{name: "logrotate below a pattern", followed: "app.log*", dated: "app.log", rotate: func(d *disk) {
+		d.shift("app.log.%d")
+		d.pack(d.replace("app.log.1"), true)
+	}},
+	datedFiles("PostgreSQL", "postgresql-2006-01-02_150405.log", "postgresql-*.log"),
+	datedFiles("IIS", "u_ex060102.log", "u_ex*.log"),
+	datedFiles("dated files with the day first", "web.02-01-2006.txt", "web.*.txt"),
+	datedFiles("a directory for each day", "2006/01/02/web.log", "*/*/*/web.log"),
 }
 
 func rotationNamed(name string) rotation {
@@ -239,9 +259,13 @@ func rotationNamed(name string) rotation {
 // newDisk makes the empty present file of a scheme, and files of other logs.
 func newDisk(dir string, s rotation, suffix string, padding int) *disk {
 	d := &disk{dir: dir, log: filepath.Join(dir, "app.log"), suffix: suffix, padding: padding}
-	if s.target == "" {
+	switch {
+	case s.dated != "":
+		d.log = filepath.Join(dir, s.followed)
+		d.create(d.day().Format(s.dated))
+	case s.target == "":
 		d.create("app.log")
-	} else {
+	default:
 		d.create(s.target)
 		d.link(s.target)
 	}

@@ -13,13 +13,13 @@ func (w *follower) nextAccess() safefile.Access {
 	if dated, _ := receiptfile.Dated(w.receiptFile); len(dated) > 0 { // creating the file returns the error
 		return safefile.AccessOf(dated[len(dated)-1])
 	}
-	return safefile.ReadersOf(w.logFile, w.receiptFile)
+	return safefile.ReadersOf(currentFile(w.logFile, w.receiptFile), w.receiptFile)
 }
 
 // warnOfWiderAccess reports a receipt file that discloses its log. During a rotation, the last
 // rotated file stands for that log.
 func (w *follower) warnOfWiderAccess() {
-	log := w.logFile
+	log := currentFile(w.logFile, w.receiptFile)
 	if e := w.catalog.latest(); e != nil && modTime(log).IsZero() {
 		log = e.Path
 	}

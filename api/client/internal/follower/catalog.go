@@ -74,6 +74,8 @@ type catalog struct {
 	ownEntry *entry      // that of the present log; nil while its file has not been seen as rotated
 	locating bool        // the receipt file has lines, and their file is not found yet
 
+	hasSuggested bool // a warning has named the pattern for a dated log
+
 	unsettled bool                // the last scan met a file that is still being written, and changed nothing
 	contents  map[stamp]content   // what such scans have read
 	damaged   map[string]sighting // the compressed files that are not whole
@@ -101,6 +103,9 @@ func (c *catalog) look(ctx context.Context) error {
 
 // watch returns stamps that change with each rotation, and with a late line of the latest rotated file.
 func (c *catalog) watch() (stamps []stamp) {
+	if c.followsPattern() {
+		return c.watchMatches()
+	}
 	paths := c.names.directories()
 	if e := c.latest(); e != nil {
 		paths = append(paths, e.Path)
@@ -133,20 +138,24 @@ func (c *catalog) scan(ctx context.Context) (err error) {
 	c.noteStrays()
 	c.noteGone()
 	c.noteSimilar()
+	c.suggestPattern()
 	return c.save()
 }
 
 // list sets c.files, and learns from the name of the file that is being read.
 func (c *catalog) list() (err error) {
+	if c.followsPattern() { // a file with that very name may have appeared
+		c.names.pattern = patternOf(c.logFile)
+	}
 	c.names.Paths = remember(c.names.Paths, resolveDir(c.logFile))
 	c.names.learnTarget(targetOf(c.logFile))
-	if c.files, err = c.names.list(c.logFile, c.receiptFile); err != nil {
+	if c.files, err = c.names.list(c.livePath(), c.receiptFile); err != nil {
 		return err
 	}
 	for _, f := range c.files.others {
 		if os.SameFile(f.FileInfo, c.own) {
 			c.names.learn(f.path, true)
-			c.files, err = c.names.list(c.logFile, c.receiptFile)
+			c.files, err = c.names.list(c.livePath(), c.receiptFile)
 			break
 		}
 	}
@@ -155,7 +164,7 @@ func (c *catalog) list() (err error) {
 
 // checkListing returns errMoved if a rotation has come since the last listing, which may then lack a file.
 func (c *catalog) checkListing() error {
-	now, err := c.names.list(c.logFile, c.receiptFile)
+	now, err := c.names.list(c.livePath(), c.receiptFile)
 	if err == nil && !now.sameFiles(c.files) {
 		return errMoved
 	}
@@ -249,7 +258,7 @@ func (c *catalog) similarFiles() (paths []string) {
 		if f.Size() == 0 || !c.names.resembles(f.path) || logname.IsTemporary(f.path) || os.SameFile(f.FileInfo, c.own) || c.isTracked(f) {
 			continue
 		}
-		if usual.fits(f.path) || !batchfile.IsRotated(f.path) { // or else it belongs to another log
+		if usual.fits(f.path) || c.followsPattern() || !batchfile.IsRotated(f.path) { // or else it belongs to another log
 			paths = append(paths, f.path)
 		}
 	}

@@ -122,3 +122,17 @@ func readContent(ctx context.Context, s *batchfile.Source, known []digest) (c co
 	c.text = d.digest()
 	return c, nil
 }
+
+// digestBeforePadding returns the digest of the whole lines of a file that ends with zeros, or zero if it has none.
+func digestBeforePadding(ctx context.Context, s *batchfile.Source) (digest, error) {
+	end, err := batchfile.LastLineEnd(s.File, 0, s.StartOfPadding(0))
+	if errors.Is(err, io.EOF) { // the padding has just been cut off
+		return digest{}, errMoved
+	}
+	if err != nil || end == 0 {
+		return digest{}, err
+	}
+	d := newDigester()
+	_, err = io.Copy(d, walk.UntilDone(ctx, io.LimitReader(s.From(0), end)))
+	return d.digest(), err
+}

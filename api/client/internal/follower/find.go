@@ -78,11 +78,14 @@ func (c *catalog) find(length int64, has func(*batchfile.Source) int64) (*batchf
 
 // takeOver makes a file that of the present log.
 func (c *catalog) takeOver(own os.FileInfo) {
+	// A crash just after a compression leaves a state with entries for both the original and its copy.
+	c.Entries = slices.DeleteFunc(c.Entries, func(e *entry) bool { return e.Waiting && e.isGone() && e.Path != "" && e.Stamp == c.Own })
 	before := c.ownEntry
 	c.own, c.Own, c.ownEntry, c.locating, c.again = own, stampOf(own), nil, false, true
 	for _, e := range c.Entries {
 		if f, ok := c.fileOf(e); ok && e.Waiting && os.SameFile(f.FileInfo, own) {
 			c.ownEntry = e
+			e.Stamp = c.Own // it may have grown since the scan
 		}
 	}
 	if before != c.ownEntry {
@@ -115,6 +118,9 @@ func (c *catalog) release() {
 
 // hasLater reports whether the log has gone on in another file than that of the present log.
 func (c *catalog) hasLater() bool {
+	if c.followsPattern() {
+		return c.hasLaterMatch()
+	}
 	return c.Live.Length > 0 || len(c.waiting()) > 0 || c.files.live != nil && !os.SameFile(c.files.live, c.own) && mayHaveLine(listed{c.files.live, c.logFile})
 }
 
@@ -241,6 +247,9 @@ func (w *follower) takeNext(ctx context.Context) (*batchfile.Source, error) {
 			log, err := w.begin(ctx, f)
 			if log != nil || errors.Is(err, errMoved) || ctx.Err() != nil {
 				return log, err
+			}
+			if c.isCurrent(e) { // its lines wait until it can be read
+				return nil, err
 			}
 			w.warn(fmt.Errorf("the rotated log %s is not recorded, so the next log begins as restarted: %w", f.path, err))
 		}

@@ -89,17 +89,23 @@ func checkFollow(logFile, receiptFile string, o batchfile.Options) error {
 	if _, err := path.Match(filepath.ToSlash(o.RotatedFiles), ""); err != nil { // filepath.Match stops at the first mismatch
 		return fmt.Errorf("%w %s with the pattern %q for its rotated files: %w", ErrCannotFollow, logFile, o.RotatedFiles, err)
 	}
-	info, err := os.Stat(logFile)
-	switch {
-	case o.Finished:
+	if o.Finished {
 		return fmt.Errorf("%w a log that is finished", ErrCannotFollow)
+	}
+	current := currentFile(logFile, receiptFile)
+	if current == "" && logFile != "" {
+		o.Warn(fmt.Errorf("the pattern %s matches no current log yet: waiting for one", logFile))
+		return nil
+	}
+	info, err := os.Stat(current)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		o.Warn(fmt.Errorf("%s does not exist yet: waiting for it", logFile))
 		return nil
 	case err == nil && !safefile.IsFile(info.Mode()):
 		return fmt.Errorf("%w %s, which is no regular file", ErrCannotFollow, logFile)
 	}
-	log, err := batchfile.OpenSource(logFile)
+	log, err := batchfile.OpenSource(current)
 	if err != nil {
 		return err
 	}

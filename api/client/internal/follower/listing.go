@@ -70,8 +70,9 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 		return l, err
 	}
 	var paths []string
-	if n.Glob != "" {
-		paths, _ = filepath.Glob(n.Glob + "*") // checkFollow has checked the pattern
+	for _, glob := range n.globs() {
+		matches, _ := filepath.Glob(glob + "*") // checkFollow and patternOf have checked the patterns
+		paths = append(paths, matches...)
 	}
 	read := map[string]bool{}
 	for dirs := append(n.directories(), n.datedSiblings()...); len(dirs) > 0; dirs = dirs[1:] {
@@ -113,7 +114,7 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 // withoutCopies leaves out each compressed file that lies beside its original, as while gzip writes it,
 // and each second name of one file.
 func withoutCopies(files []listed) (kept []listed) {
-	byPath, seen := map[string]listed{}, map[stamp]bool{}
+	byPath, seen := map[string]listed{}, map[uint64]listed{}
 	for _, f := range files {
 		byPath[f.path] = f
 	}
@@ -121,8 +122,9 @@ func withoutCopies(files []listed) (kept []listed) {
 		if original, ok := byPath[logname.Uncompressed(f.path)]; ok && original.path != f.path && mayBeCopy(f, original) {
 			continue
 		}
-		if s := f.stamp(); s.Inode == 0 || !seen[s] {
-			kept, seen[s] = append(kept, f), true
+		if inode := f.stamp().Inode; inode == 0 || !os.SameFile(seen[inode].FileInfo, f.FileInfo) {
+			kept = append(kept, f)
+			seen[inode] = f
 		}
 	}
 	return kept

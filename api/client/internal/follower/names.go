@@ -19,6 +19,13 @@ type naming struct {
 	Dirs   []string        `json:"dirs,omitzero"`   // others to which the log was rotated
 	Shapes []logname.Shape `json:"shapes,omitzero"` // of the names under which the follower has found its file
 	Glob   string          `json:"glob,omitzero"`   // of the user; it replaces the other rules
+
+	pattern string // the resolved form of Log if that is a pattern, and otherwise ""; it replaces the other rules too
+}
+
+// globs returns the patterns that the user has given.
+func (n naming) globs() []string {
+	return slices.DeleteFunc([]string{n.pattern, n.Glob}, func(glob string) bool { return glob == "" })
 }
 
 // remember appends a value to a copy of a list, in which the first one always keeps its place.
@@ -36,7 +43,9 @@ func remember[T comparable](list []T, v T) []T {
 func (n naming) directories() []string {
 	dirs := slices.Clone(n.Dirs)
 	for _, path := range n.Paths {
-		dirs = append(dirs, filepath.Dir(path))
+		if dir := filepath.Dir(path); n.pattern == "" || !strings.ContainsAny(dir, "*?") { // Windows rejects such a name
+			dirs = append(dirs, dir)
+		}
 	}
 	slices.Sort(dirs)
 	return slices.Compact(dirs)
@@ -44,10 +53,12 @@ func (n naming) directories() []string {
 
 // fits reports whether a file may be recorded as a rotated file of the log.
 func (n naming) fits(path string) bool {
-	if n.Glob != "" {
-		whole, _ := filepath.Match(n.Glob, path) // checkFollow has checked the pattern
-		plain, _ := filepath.Match(n.Glob, logname.Uncompressed(path))
-		return (whole || plain) && !logname.IsTemporary(path)
+	if globs := n.globs(); len(globs) > 0 {
+		return !logname.IsTemporary(path) && slices.ContainsFunc(globs, func(glob string) bool {
+			whole, _ := filepath.Match(glob, path) // checkFollow and patternOf have checked the patterns
+			plain, _ := filepath.Match(glob, logname.Uncompressed(path))
+			return whole || plain
+		})
 	}
 	for _, log := range n.Paths {
 		if logname.HasUsualSuffix(path, log) {
@@ -59,6 +70,10 @@ func (n naming) fits(path string) bool {
 
 // resembles reports whether the name of a file begins like that of the log, as app-old.log does for app.log.
 func (n naming) resembles(path string) bool {
+	if n.pattern != "" {
+		begins, _ := filepath.Match(n.pattern+"*", path) // patternOf has checked the pattern
+		return begins
+	}
 	return slices.ContainsFunc(n.Paths, func(log string) bool { return logname.Resembles(path, log) })
 }
 
@@ -72,7 +87,7 @@ func (n *naming) learn(path string, certain bool) {
 		return
 	}
 	n.learnDirectory(path)
-	if n.Glob == "" && !n.fits(path) && !logname.IsTemporary(path) && filepath.Base(path) != filepath.Base(n.Log) {
+	if len(n.globs()) == 0 && !n.fits(path) && !logname.IsTemporary(path) && filepath.Base(path) != filepath.Base(n.Log) {
 		n.Shapes = remember(n.Shapes, s)
 	}
 }
@@ -134,5 +149,10 @@ func resolveGlob(pattern string) string {
 		dir, rest = filepath.Dir(dir), filepath.Join(filepath.Base(dir), rest)
 	}
 	dir = filepath.Dir(resolveDir(filepath.Join(dir, "file")))
-	return filepath.Join(strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(dir), rest)
+	return filepath.Join(quoteGlob(dir), rest)
+}
+
+// quoteGlob returns a pattern that matches only a path itself.
+func quoteGlob(path string) string {
+	return strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(path)
 }

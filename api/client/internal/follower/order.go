@@ -57,7 +57,7 @@ func sortKind(byTime []named) []named {
 			}
 		}
 	}
-	if isOrdered && names[0].Dated {
+	if isOrdered && names[0].HasDate() {
 		return rising
 	}
 	return byTime
@@ -95,6 +95,9 @@ func (c *catalog) numberingOfFiles() (usual, seen loglink.Numbering) {
 // learnNumbering needs a recent scan between two logs.
 func (c *catalog) learnNumbering() {
 	usual, seen := c.numberingOfFiles()
+	if c.risesToNext() {
+		usual, seen = loglink.Descending, loglink.Ascending
+	}
 	if seen == "" || c.Numberings[usual] != "" {
 		return
 	}

@@ -31,6 +31,7 @@ func (w *follower) openCatalog() (known bool) {
 		c.names = naming{Log: log, Paths: remember([]string{resolveDir(log)}, targetOf(log)), Shapes: c.names.Shapes, Glob: c.names.Glob}
 		c.Names = c.names
 	}
+	c.names.pattern = patternOf(w.logFile)
 	if c.names.Glob = ""; w.RotatedFiles != "" {
 		c.names.Glob = resolveGlob(w.RotatedFiles)
 	}
@@ -42,7 +43,7 @@ func (w *follower) openCatalog() (known bool) {
 }
 
 // rebuildCatalog finds out which files are recorded, without a state that says so. At the first start,
-// that leaves out all rotated files. present is the receipt file, or nil if that is damaged.
+// that leaves out all rotated files, or all matches of a pattern but the newest. present is the receipt file, or nil if that is damaged.
 func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) error {
 	c, written := w.catalog, modTime(w.receiptFile)
 	c.Names, c.Since, c.save = c.names, written.UnixNano(), func() error { return nil } // only the result is saved
@@ -79,8 +80,12 @@ func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) 
 		}
 	}
 	isFirst := len(dated) == 0 && present != nil && !hasLines
+	current := ""
+	if c.followsPattern() {
+		current = c.files.newest()
+	}
 	for i, e := range c.Entries {
-		if e.Waiting && !waits(i, e) {
+		if e.Waiting && !waits(i, e) && e.Path != current {
 			if e.Waiting = false; !isFirst {
 				w.warn(fmt.Errorf("no receipt file has the lines of %s, which is older than the present log: if you need them, record it with a receipt file of its own", e.Path))
 			}

@@ -132,6 +132,9 @@ func (s *scan) read(ctx context.Context) error {
 		if err == nil {
 			_ = log.Sync() // so that a power loss does not look like a change; recording it returns the error
 			f.content, err = readContent(ctx, log, known)
+			if err == nil && s.followsPattern() && log.Format == "" && log.EndsWithZeros(0) { // its program may still overwrite them
+				f.text, err = digestBeforePadding(ctx, log)
+			}
 			_ = log.Close() // it was only read
 		}
 		switch {
@@ -194,6 +197,9 @@ func (s *scan) pairByContent() {
 		func(f *scanned, e *entry) bool { return slices.Contains(f.starts, e.Text) && s.isLikely(f, e) },
 		func(f *scanned, e *entry) bool {
 			return f.unreadable && !e.isGone() && (keepsTime(f, e) || f.path != e.Path && logname.Uncompressed(f.path) == e.Path)
+		},
+		func(f *scanned, e *entry) bool { // it has grown while it could not be read
+			return s.followsPattern() && e.Waiting && e.Text.Length == 0 && f.path == e.Path
 		},
 	} {
 		entries := s.unpairedEntries()
@@ -351,6 +357,9 @@ func (s *scan) refresh(f *scanned) {
 // has only now come to fit, because the follower has learned a shape or got a pattern.
 func (s *scan) isEarlier(i int) bool {
 	f, latest := s.found[i], s.latest()
+	if s.followsPattern() {
+		return s.isEarlierMatch(f.listed)
+	}
 	if s.Names.fits(f.path) {
 		return false
 	}

@@ -103,7 +103,7 @@ func (t *tail) poll(ctx context.Context) error {
 	if err := sleep(ctx, pollInterval); err != nil {
 		return err
 	}
-	live, err := statLog(t.catalog.logFile)
+	live, err := statLog(t.catalog.livePath())
 	if err != nil {
 		return err
 	}
@@ -186,8 +186,20 @@ func (t *tail) takeLines(ctx context.Context) (err error) {
 
 // finishIfSettled ends a rotated log that its program no longer writes to.
 func (t *tail) finishIfSettled(ctx context.Context) error {
-	if !t.isSettled() && len(t.catalog.waiting()) == 0 {
+	rotations := len(t.catalog.waiting()) // since the one that has ended this log
+	isSettled := t.isSettled()
+	if t.catalog.followsPattern() {
+		if !t.catalog.hasLater() {
+			t.idle = time.Time{} // the log is not rotated yet
+			return nil
+		}
+		rotations-- // the current file waits too
+	}
+	if !isSettled && rotations == 0 {
 		return nil
+	}
+	if info, err := t.file.Stat(); err == nil && isRemoved(t.file.File, info) {
+		return nil // the scan may have taken its compressed copy for the next log, so the next poll searches for that copy
 	}
 	if (t.padded || t.text.length == 0) && !t.catalog.hasLater() { // such an end could not be recorded again if it changed
 		return nil
