@@ -3,6 +3,7 @@
 
 has() { command -v "$1" >/dev/null; }
 has_python_module() { { python3 -c "import $1" || /usr/bin/python3 -c "import $1"; } 2>/dev/null; }
+has_postgres() { compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; }
 has_material_theme() { [ -d /usr/share/mkdocs/themes/material ] || has_python_module material; }
 
 # install_package PACKAGE: tries to install a Debian package, if this user may.
@@ -22,6 +23,37 @@ need_package() {
 
 # need COMMAND [PACKAGE]
 need() { need_package "${2:-$1}" has "$1"; }
+
+# install_server PACKAGE: installs a server that the tests run as their own child process. Debian would
+# start its service, now and at each boot, and would create a cluster for PostgreSQL.
+install_server() (
+	has apt-get && [ "$(id -u)" = 0 ] || return 0
+	policy=/usr/sbin/policy-rc.d
+	no_cluster=/etc/postgresql-common/createcluster.d/zz-lp2pnode-ci.conf
+	answer=0
+	"$policy" "$1" start 2>/dev/null || answer=$? # With 101, the machine's own policy forbids the start already.
+	trap '
+		rm -f "$no_cluster"
+		rmdir -p "${no_cluster%/*}" 2>/dev/null || true
+		[ "$answer" = 101 ] || rm -f "$policy"
+		[ ! -e "$policy.before-ci" ] || mv "$policy.before-ci" "$policy"
+	' EXIT
+	if [ "$answer" != 101 ]; then
+		[ ! -e "$policy" ] || mv "$policy" "$policy.before-ci"
+		printf '#!/bin/sh\nexit 101\n' >"$policy"
+		chmod +x "$policy"
+	fi
+	mkdir -p "${no_cluster%/*}"
+	echo 'create_main_cluster = false' >"$no_cluster"
+	install_package "$1"
+	systemctl disable "$1" >/dev/null 2>&1 || true # Not every machine has systemd.
+)
+
+# need_server PACKAGE CHECK...: is need_package for a server.
+need_server() {
+	"${@:2}" || install_server "$1"
+	"${@:2}" || skip "tools: install the Debian package $1"
+}
 
 # need_version COMMAND OLDEST: prints the version of a tool, and fails if it is too old.
 need_version() {
@@ -68,6 +100,8 @@ tools_for_long_tiers() {
 	need osslsigncode
 	need strace
 	need_package liblog4j2-java test -e /usr/share/java/log4j-api.jar
+	need_server postgresql has_postgres
+	need_server rsyslog test -x /usr/sbin/rsyslogd
 	need soffice libreoffice-writer-nogui
 	need pdfsig poppler-utils
 	need certutil libnss3-tools

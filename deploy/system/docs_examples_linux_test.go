@@ -38,7 +38,8 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`clerk`, // TestSSHAgentSignsRecordsAndOrders
+	`postgresql-\*|audit\.log`,                    // TestPostgreSQLIsRecorded
+	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
