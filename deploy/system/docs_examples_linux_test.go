@@ -38,7 +38,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`postgresql-\*|audit\.log`,                    // TestPostgreSQLIsRecorded
+	`^psql |postgresql-\*`,                        // TestPostgreSQLIsRecorded
 	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 

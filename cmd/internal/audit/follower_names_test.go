@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"runtime"
 	"testing"
@@ -116,4 +117,12 @@ func TestANewFileUnderAnOldSimilarNameIsNamed(t *testing.T) {
 		rotateTwice()
 		logtest.WantPart(t, logtest.Following(t, dir, n)(), "app-1.log is not recorded")
 	})
+}
+
+func TestAnAuditAsksForTheDirectoryOfAPattern(t *testing.T) {
+	r := newRecorder(t, "dated").record(1).save()
+	o := r.options(audit.Period{})
+	o.Path = filepath.Join(o.Path, "web-*.log")
+	_, err := audit.Series(t.Context(), r.receiptPath(1), o)
+	logtest.WantPart(t, fmt.Sprint(err), "in place of their pattern")
 }
