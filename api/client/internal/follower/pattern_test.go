@@ -276,6 +276,16 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 		d.add(first, "a\n")
 		d.want("a", "first")
 	})
+	withDatedLog(t, "times order the names without a date", func(d *datedLog) {
+		d.add("a-5.log", "a\n")
+		d.follow(pattern)
+		d.stop()
+		for _, number := range []string{"6", "3", "4"} {
+			d.add("a-"+number+".log", number+"\n")
+		}
+		d.follow(pattern)
+		d.want("a | 6 | 3 | 4", "first rotated rotated rotated")
+	})
 	withDatedLog(t, "weekdays are overwritten", func(d *datedLog) {
 		d.add("a-Sat.log", "before\n")
 		d.add("a-Thu.log", "a\n")
