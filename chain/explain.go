@@ -70,7 +70,7 @@ type RuleError struct {
 
 // ruleOwn is what package ledger calls the rules of an embedding program. Got is then that program's own error, which
 // says all that a reader needs.
-const ruleOwn Rule = "own"
+const ruleOwn = "own"
 
 func (e *RuleError) Error() string {
 	if e.Rule == ruleOwn {

@@ -76,7 +76,7 @@ var signingTable = []signingRow{
 	signing(payForm+" $PAYEE", doesOn(kindsWithCoins, "paid+600 sent+1", ""), refusesOn(kindOrganisations, "balance"), endedRefusal),
 	signing("validator bond 30", doesOn(kindStake, "bonded+30 sent+1", ""), noStakeForMiners, noStakeForAuthority),
 	signing("validator unbond 20", doesOn(kindStake, "bonded-20 sent+1", savedID("UNBONDING")), noStakeForMiners, noStakeForAuthority),
-	signing("withdraw $UNBONDING", refusesOn(kindStake, "is an unbonding.*validator bond 20; "), notOn(everyKind)),
+	signing("withdraw $UNBONDING", refusesOn(kindStake, "is an unbonding.*validator bond 20( --api \\S+| --data-dir \\S+)*\n"), notOn(everyKind)),
 
 	signing("validator propose $MINOR --wait", doesOn(kindsWithVotes, "sent+1 validators+1", "has taken effect"),
 		refusesOn(kindMined, "no validators"), refusesOn(kindStake, "bonds decide"), endedRefusal),

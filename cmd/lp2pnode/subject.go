@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
 func newWithdraw(c *cli) *cobra.Command {
@@ -29,13 +30,14 @@ payment, but its coins stay paid.`,
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
 		result, err := job.Withdraw(waitWhileBehind(ctx), s.node, jobSender{s}, args[0], *reason)
+		undo, hasUndo := errors.AsType[*nodeerr.UndoError](err)
 		switch {
 		case jobCode(err) == job.CodeNoRecord && abbrev.Unmistakable(abbrev.Transaction, args[0]):
 			return errors.Join(err, abbrev.RequireFull(abbrev.Transaction, args[0]))
 		case jobCode(err) == job.CodeNoRecord:
 			return fmt.Errorf("%w; see lp2pnode history %s%s%s", err, shellQuote(args[0]), c.nodeFlags(), c.env.adviseOnPredecessors(ctx, s.node))
-		case jobCode(err) == job.CodeNotUndone && c.nodeFlags() != "":
-			return fmt.Errorf("%w (commands reach this node with%s)", err, c.nodeFlags())
+		case hasUndo: // The hint for another key would not help, so the error is not wrapped.
+			return fmt.Errorf("%s, as in: %s", err.Error(), c.undoCommand(undo))
 		case result == nil:
 			return err
 		case jobCode(result.Warning) == job.CodeLastBatch:
@@ -49,4 +51,12 @@ payment, but its coins stay paid.`,
 		}
 		return c.showSent(tx, err)
 	})
+}
+
+// undoCommand returns the command that undoes an order on this node. Without a key, it would sign with the node's.
+func (c *cli) undoCommand(undo *nodeerr.UndoError) string {
+	if undo.Key == "" {
+		return undo.Command + c.nodeFlags()
+	}
+	return undo.Command + " --key " + undo.Key + c.nodeFlags()
 }

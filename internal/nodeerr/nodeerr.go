@@ -22,3 +22,17 @@ type OwnerError struct{ Backup, Dir string }
 func (e *OwnerError) Error() string {
 	return "the files in " + e.Backup + " belong to another user than " + e.Dir + ", and would keep their owner"
 }
+
+// UndoError means that an order cannot be withdrawn, but that another order undoes it.
+type UndoError struct {
+	Advice  string // what to do, in words
+	Command string // the command that does it, without flags
+	Key     string // the address of the key that has to sign, or "" for the node's own key
+}
+
+func (e *UndoError) Error() string {
+	if e.Key == "" {
+		return e.Advice + " with the node's key"
+	}
+	return e.Advice + " with the key " + e.Key
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
 // checkIsRecord returns an error if a transaction has no record to withdraw, because it is an order or a
@@ -36,25 +37,30 @@ func refuseOrder(ctx context.Context, node *client.Client, t *chain.Transaction)
 	if err != nil {
 		return err
 	}
-	key := ""
-	if chain.Address(status.PeerID) != t.From { // Without --key, the advice would change the bond or the vote of the node.
-		key = " --key " + string(t.From)
+	kind, undo := "a governance transaction", &nodeerr.UndoError{}
+	if chain.Address(status.PeerID) != t.From {
+		undo.Key = string(t.From)
 	}
-	kind, advice := "a governance transaction", "no other command undoes it either"
 	switch o := parseOrder(t); {
 	case o.bond > 0:
 		kind = "a bond"
-		advice = fmt.Sprintf("to get the coins back, run lp2pnode validator unbond %d%s", o.bond, key)
+		undo.Advice = "to get the coins back, unbond them"
+		undo.Command = fmt.Sprint("lp2pnode validator unbond ", o.bond)
 	case o.Unbond > 0:
 		kind = "an unbonding"
-		advice = fmt.Sprintf("to bond the coins again, run lp2pnode validator bond %d%s", o.Unbond, key)
+		undo.Advice = "to reverse it, bond the coins again"
+		undo.Command = fmt.Sprint("lp2pnode validator bond ", o.Unbond)
 	case o.isVote():
 		kind = "a governance vote"
-		advice = "to take the vote back while it is open, run lp2pnode validator withdraw" + key
+		undo.Advice = "while the vote is open, take it back"
+		undo.Command = "lp2pnode validator withdraw"
 	case o.Add != "":
-		advice = fmt.Sprintf("to revoke the writer that it adds, run lp2pnode writer revoke %s%s", o.Add, key)
+		undo.Advice = "revoke the writer that it adds"
+		undo.Command = fmt.Sprint("lp2pnode writer revoke ", o.Add)
+	default:
+		return errorf(CodeNotUndone, "transaction %s is %s, which a withdrawal does not undo: no other command undoes it either", t.ID().Short(), kind)
 	}
-	return errorf(CodeNotUndone, "transaction %s is %s, which a withdrawal does not undo: %s", t.ID().Short(), kind, advice)
+	return errorf(CodeNotUndone, "transaction %s is %s, which a withdrawal does not undo: %w", t.ID().Short(), kind, undo)
 }
 
 // warnOfPayment sets the warning if the record that the caller withdraws is the text of a payment.

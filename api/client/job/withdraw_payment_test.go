@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
 var (
@@ -59,14 +61,14 @@ func nodeWith(t *testing.T, params chain.Params, self chain.Address, tx *chain.T
 
 func TestWithdrawRefusesAnOrderAndNamesWhatUndoesIt(t *testing.T) {
 	request := chain.WriterRequest{Organisation: "north", Key: payee}
-	for data, advice := range map[string]string{
-		"":                                     "run lp2pnode validator unbond 7",
-		chain.UnbondOrder(3):                   "run lp2pnode validator bond 3",
-		chain.ProposeOrder(payee, 0):           "run lp2pnode validator withdraw",
-		chain.RemoveOrganisationOrder("north"): "run lp2pnode validator withdraw",
-		`{"administrator":"` + string(payee) + `"}`: "run lp2pnode validator withdraw",
-		chain.AddWriterOrder(request):               "run lp2pnode writer revoke " + string(payee),
-		`{"revoke":"` + string(payee) + `"}`:        "no other command undoes it either",
+	for data, command := range map[string]string{
+		"":                                     "lp2pnode validator unbond 7",
+		chain.UnbondOrder(3):                   "lp2pnode validator bond 3",
+		chain.ProposeOrder(payee, 0):           "lp2pnode validator withdraw",
+		chain.RemoveOrganisationOrder("north"): "lp2pnode validator withdraw",
+		`{"administrator":"` + string(payee) + `"}`: "lp2pnode validator withdraw",
+		chain.AddWriterOrder(request):               "lp2pnode writer revoke " + string(payee),
+		`{"revoke":"` + string(payee) + `"}`:        "",
 	} {
 		order := chain.Transaction{From: payer, To: chain.RegisterAddress, Data: data}
 		if data == "" {
@@ -74,14 +76,13 @@ func TestWithdrawRefusesAnOrderAndNamesWhatUndoesIt(t *testing.T) {
 		}
 		tx := chain.NewTransaction(order)
 		for _, self := range []chain.Address{payer, payee} {
-			want := advice
-			if self != payer && strings.HasPrefix(advice, "run") {
-				want += " --key " + string(payer)
-			}
 			s := &payerOn{params: stakeChain}
 			_, err := Withdraw(t.Context(), nodeWith(t, stakeChain, self, tx), s, tx.ID().String(), "")
-			if codeOf(err) != CodeNotUndone || !strings.HasSuffix(err.Error(), want) || s.sent > 0 {
-				t.Errorf("%s: want a refusal that ends with %q, got %v after %d transactions", data, want, err, s.sent)
+			undo := new(nodeerr.UndoError)
+			errors.As(err, &undo)
+			namesKey := undo.Key == string(payer)
+			if codeOf(err) != CodeNotUndone || undo.Command != command || namesKey != (self != payer && command != "") || s.sent > 0 {
+				t.Errorf("%s: want a refusal with the command %q, got %v with %+v after %d transactions", data, command, err, *undo, s.sent)
 			}
 		}
 	}
@@ -147,7 +148,7 @@ func TestOrderClaimsNoEffectOnAMinedChain(t *testing.T) {
 
 func TestAnotherKeyLearnsBothReasonsAgainstWithdrawingABond(t *testing.T) {
 	tx := chain.NewTransaction(chain.Transaction{From: payee, To: chain.RegisterAddress, Amount: 9})
-	for want, params := range map[string]chain.Params{"validator unbond 9": stakeChain, "the coins are lost": minedChain} {
+	for want, params := range map[string]chain.Params{"unbond them": stakeChain, "the coins are lost": minedChain} {
 		_, err := Withdraw(t.Context(), nodeWith(t, params, payee, tx), &payerOn{params: params}, tx.ID().String(), "")
 		if codeOf(err) != CodeNotIssuer || !strings.Contains(err.Error(), want) {
 			t.Errorf("want the code %s and %q, got %v", CodeNotIssuer, want, err)
