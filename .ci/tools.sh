@@ -8,7 +8,7 @@ has_material_theme() { [ -d /usr/share/mkdocs/themes/material ] || has_python_mo
 
 # install_package PACKAGE: tries to install a Debian package, if this user may.
 install_package() {
-	local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$1")
+	local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-remove --no-install-recommends "$1")
 	if has apt-get && [ "$(id -u)" = 0 ]; then
 		{ "${install[@]}" || { apt-get update -q && "${install[@]}"; }; } >"$logs/apt" 2>&1 || tail -n 3 "$logs/apt"
 	fi

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -39,8 +40,8 @@ func (d *driver) releaseNonces(ctx context.Context, refused *chain.Transaction, 
 	var items []*item
 	lost := map[chain.Hash]bool{}
 	for _, it := range d.filter((*item).inFlight) {
-		mayMove := it.Transaction.Nonce > refused.Nonce && it.canChangeNonce()
-		if it.wasPending || !isRefused(it) && !mayMove {
+		isLaterRecord := it.Transaction.Nonce > refused.Nonce && it.want.Amount == 0 && !it.pinned
+		if it.wasPending || !isRefused(it) && !isLaterRecord {
 			continue
 		}
 		isLost, err := d.client.IsLost(ctx, it.Transaction.ID())
@@ -58,15 +59,16 @@ func (d *driver) releaseNonces(ctx context.Context, refused *chain.Transaction, 
 		return err
 	}
 	for _, it := range items {
-		if isRefused(it) {
+		switch {
+		case isRefused(it):
 			d.refuse(it, why)
-		} else {
+		case it.resumed: // As in decide, another command may be waiting for the same record.
+			d.refuse(it, fmt.Errorf("transaction %s came after one that the program has refused; a command that waited for the record "+
+				"sends it again by itself, so send it again only if none did", it.Transaction.ID()))
+		default:
 			d.set(it, Sent{})
 		}
 		d.again = true
 	}
 	return nil
 }
-
-// canChangeNonce reports whether the driver may sign an item with another nonce once its transaction is lost.
-func (it *item) canChangeNonce() bool { return it.want.Amount == 0 && !it.pinned && !it.resumed }

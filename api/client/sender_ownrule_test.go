@@ -137,3 +137,19 @@ func TestRefusalReachesTheEndOfALargeBatch(t *testing.T) {
 	})
 	sendPastRule(t, n.sender(client.SenderConfig{}), noWait, records(texts...)...)
 }
+
+func TestResumedRecordsDoNotWaitBehindARefusedOne(t *testing.T) {
+	n := newTestNode(t, withOwnRule)
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	ctx, interrupt := context.WithCancel(t.Context())
+	n.api.HTTP.Transport = losing(func() bool { interrupt(); return true })
+	_, _ = n.sender(cfg).Send(ctx, noWait, records("bad", "a", "b")...)
+
+	n.api = client.New(n.api.Redacted())
+	sent, _ := n.sender(cfg).Resume(t.Context(), noWait, chain.Hash{})
+	if len(sent) != 3 || slices.ContainsFunc(sent, func(s client.Sent) bool { return s.State != client.SendRefused }) {
+		t.Fatalf("want three refusals, got %+v", sent)
+	}
+	sendPastRule(t, n.sender(cfg), noWait, records("a", "b")...)
+	n.want("a", "b")
+}

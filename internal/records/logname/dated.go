@@ -3,6 +3,7 @@ package logname
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +24,13 @@ var (
 
 // HasDate is like Dated, but also accepts a year of two digits.
 func (n Name) HasDate() bool { return n.Dated || shortDate.MatchString(n.base) }
+
+// DifferInShortDate reports whether the first of some names has a date with a year of two digits, and another name does not
+// have that date. Digits that all names share may be anything, such as the number of a host.
+func DifferInShortDate(names []Name) bool {
+	date := shortDate.FindString(names[0].base)
+	return date != "" && slices.ContainsFunc(names, func(n Name) bool { return !strings.Contains(n.base, strings.TrimRight(date, "._-")) })
+}
 
 // PatternFor returns a path with * in place of what may be its date, or "" if it has no such part. isDated is
 // false if that part may as well be something else, like the number in web-01.log.

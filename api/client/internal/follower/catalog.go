@@ -74,6 +74,7 @@ type catalog struct {
 	ownEntry *entry      // that of the present log; nil while its file has not been seen as rotated
 	locating bool        // the receipt file has lines, and their file is not found yet
 
+	hasNewPath   bool // no scan has succeeded since the log got its path or pattern
 	hasSuggested bool // a warning has named the pattern for a dated log
 
 	unsettled bool                // the last scan met a file that is still being written, and changed nothing
@@ -135,6 +136,7 @@ func (c *catalog) scan(ctx context.Context) (err error) {
 	if c.again = c.unsettled || err != nil; c.again {
 		return batchfile.CauseOr(ctx, err)
 	}
+	c.hasNewPath = false
 	c.noteStrays()
 	c.noteGone()
 	c.noteSimilar()

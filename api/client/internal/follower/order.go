@@ -57,7 +57,7 @@ func sortKind(byTime []named) []named {
 			}
 		}
 	}
-	if isOrdered && names[0].HasDate() {
+	if isOrdered && (names[0].Dated || logname.DifferInShortDate(names)) {
 		return rising
 	}
 	return byTime

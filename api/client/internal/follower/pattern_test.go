@@ -378,3 +378,48 @@ func TestAFileWithAStarInItsNameIsNoPattern(t *testing.T) {
 		d.want("a", "first", "waiting for")
 	})
 }
+
+func TestAPatternSkipsNoFileSilently(t *testing.T) {
+	withDatedLog(t, "the clock was set back during an outage", func(d *datedLog) {
+		d.add("a-2027-03-02.log", "a\n")
+		d.follow("a-*.log")
+		d.stop()
+		logtest.AppendTo(d.path("a-1999-03-01.log"), "x\n")
+		must(0, os.Chtimes(d.path("a-1999-03-01.log"), time.Unix(920000000, 0), time.Unix(920000000, 0)))
+		d.add("a-2027-03-03.log", "b\n")
+		d.follow("a-*.log")
+		d.want("a | b", "first rotated", "is not recorded")
+	})
+	withDatedLog(t, "the pattern replaces --rotated", func(d *datedLog) {
+		d.add("a-2027-03-01.log", "before the start\n")
+		d.add("a-2027-03-02.log", "a\n")
+		d.rotated = d.path("a-*.log")
+		d.follow("a-2027-03-02.log")
+		d.add("a-2027-03-03.log", "b\n")
+		logtest.Pass(20 * time.Second)
+		d.stop()
+		d.rotated = ""
+		d.warnings = ""
+		d.follow("a-*.log")
+		d.add("a-2027-03-03.log", "c\n")
+		d.add("a-2027-03-04.log", "d\n")
+		d.want("a | b c | d", "first rotated rotated")
+	})
+}
+
+func TestDigitsThatAllNamesShareDoNotOrderThem(t *testing.T) {
+	const log = "srv-101010.log"
+	withDatedLog(t, log, func(d *datedLog) {
+		d.add(log, "a\n")
+		d.follow(log)
+		d.stop()
+		must(0, os.Rename(d.path(log), d.path(log+".4")))
+		d.add(log+".3", "b\n")
+		d.add(log+".2", "c\n")
+		d.add(log+".1", "d\n")
+		d.add(log+".4", "late\n")
+		d.add(log, "e\n")
+		d.follow(log)
+		d.want("a late | b | c | d | e", "first rotated rotated rotated rotated", "follow the pattern")
+	})
+}

@@ -28,6 +28,10 @@ func (w *follower) openCatalog() (known bool) {
 	}
 	c.names = c.Names
 	if log, _ := filepath.Abs(w.logFile); c.names.Log != log { // the files were moved, and are known by their content
+		c.hasNewPath = true
+		if patternOf(c.names.Log) == "" && patternOf(w.logFile) != "" { // A file that was no part of the series may be the next one now.
+			c.Entries = slices.DeleteFunc(c.Entries, func(e *entry) bool { return !e.Waiting && e.Receipts == "" })
+		}
 		c.names = naming{Log: log, Paths: remember([]string{resolveDir(log)}, targetOf(log)), Shapes: c.names.Shapes, Glob: c.names.Glob}
 		c.Names = c.names
 	}

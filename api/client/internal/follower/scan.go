@@ -379,7 +379,8 @@ func (s *scan) add(f *scanned, earlier bool) {
 		return
 	}
 	s.Entries = slices.Insert(s.Entries, 0, f.entry)
-	if hasText && f.stamp().Modified > s.Since {
+	isNewMatch := s.followsPattern() && !s.hasNewPath // Its time says nothing if the clock was set back.
+	if hasText && (isNewMatch || f.stamp().Modified > s.Since) {
 		s.warn(fmt.Errorf("%s is not recorded, because it is older than the present log: if no receipt file has its lines, record it with one of its own", f.path))
 	}
 }
