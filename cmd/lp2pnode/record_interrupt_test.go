@@ -116,7 +116,7 @@ func TestSummaryOfAFollowerCountsOnlyLinesWithAReceipt(t *testing.T) {
 		want    string
 	}{
 		{nil, nil, "No line was added to r."},
-		{nil, &job.Result{Sent: proved, Items: 5, New: 3}, "r has 5 lines (3 new), and every line is recorded."},
+		{nil, &job.Result{Sent: proved, Items: 5, New: 3}, "r has 5 lines (3 new), and these are recorded. For any later lines or files, repeat the command."},
 		{nil, &job.Result{Sent: proved, Items: 6, New: 1}, "r has 6 lines (1 new), but no receipt yet from line 6 on. To continue, repeat the command."},
 		{[]uint64{4, 0, 3}, &job.Result{}, "This run has finished 2 earlier logs with 7 lines. No line was added to r."},
 	} {
@@ -129,5 +129,17 @@ func TestSummaryOfAFollowerCountsOnlyLinesWithAReceipt(t *testing.T) {
 		if got := flags.summary("r", c.result); got != "Stopped. "+c.want {
 			t.Errorf("want %q, got %q", c.want, got)
 		}
+	}
+}
+
+func TestAPatternThatTheShellHasExpandedGetsAdviceOnQuotes(t *testing.T) {
+	args := []string{"record", "--lines", "--follow", "--receipt", filepath.Join(t.TempDir(), "r.jsonl")}
+	for _, name := range []string{"a-2027-01-01.log", "a-2027-01-02.log"} {
+		path := filepath.Join(t.TempDir(), name)
+		write(t, path, "a line\n")
+		args = append(args, path)
+	}
+	if status, _, errs := execute(t, nil, args...); status != exitUsage || !strings.Contains(errs, "put their pattern in quotes") {
+		t.Errorf("got status %d and %s", status, errs)
 	}
 }

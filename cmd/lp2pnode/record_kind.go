@@ -119,6 +119,8 @@ func (q *recordRequest) explainConflict(c *recordkind.ConflictError) error {
 		return usagef("the proof of a directory is made from its receipt file: pass --receipt FILE too")
 	case c.Option == recordkind.Proof:
 		return usagef("--proof is for one record, not for %s: leave it out, and make the proof from a receipt with lp2pnode receipt pack", c.Kind)
+	case q.Paths != nil && q.Lines:
+		return usagef("--lines is for one log, got %d files: to --follow dated files, put their pattern in quotes", len(q.Paths))
 	case (c.Option == recordkind.Receipt || c.Option == recordkind.Receipts) && q.Paths != nil:
 		return usagef("a receipt is for one file or directory, got %d: pass their directory, or leave out %s", len(q.Paths), flag)
 	case c.Option == recordkind.Again:

@@ -95,7 +95,7 @@ func (l *logFlags) summary(receiptFile string, result *job.Result) string {
 	if proved := last.After + last.Lines; proved < result.Items {
 		return text + fmt.Sprintf(", but no receipt yet from line %d on. To continue, repeat the command.", proved+1)
 	}
-	return text + ", and every line is recorded."
+	return text + ", and these are recorded. For any later lines or files, repeat the command."
 }
 
 // salvageLine returns the proof of a line in spite of why, if that is damage in another batch.
