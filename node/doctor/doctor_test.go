@@ -241,7 +241,7 @@ func TestReachabilityIsExplained(t *testing.T) {
 		"mapped":      "the router forwards a port",
 		"relayed":     "forward TCP and UDP port 9470",
 		"unreachable": "forward TCP and UDP port 9470",
-		"local":       "another network",
+		"local":       "public address",
 	} {
 		got := (&checker{status: &client.Status{Reachability: reach}}).checkReach(t.Context())
 		if len(got) != 1 || got[0].OK != (reach != "unreachable") || !strings.HasPrefix(got[0].Found, reach+": ") || !strings.Contains(got[0].Found+got[0].Fix, want) {
