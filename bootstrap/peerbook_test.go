@@ -272,6 +272,29 @@ func TestEphemeralPeerIsNotRemembered(t *testing.T) {
 	}
 }
 
+// leavingNetwork loses a peer just as it is asked whether that peer is ephemeral, and so denies it.
+type leavingNetwork struct{ testNetwork }
+
+func (n leavingNetwork) Ephemeral(id peer.ID) bool {
+	_ = n.host.Network().ClosePeer(id)
+	return false
+}
+
+func TestPeerThatLeavesDuringAPollIsNotTakenForALastingOne(t *testing.T) {
+	a, leaving := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
+	c, err := New(a, Config{FS: vfs.NewMem(), Path: "peers.json", Network: leavingNetwork{testNetwork{host: a}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Connect(t.Context(), peer.AddrInfo{ID: leaving.ID(), Addrs: leaving.Addrs()}); err != nil {
+		t.Fatal(err)
+	}
+	c.poll(time.Now())
+	if c.connected(leaving.ID()) || c.book.hasHandshaked() {
+		t.Error("want a peer that has left, and is not remembered")
+	}
+}
+
 // TestPeerWithoutAddressDoesNotDamagePeerBook covers a bootstrap node that comes back with a new
 // key. Its old identity loses its only address.
 func TestPeerWithoutAddressDoesNotDamagePeerBook(t *testing.T) {
