@@ -24,7 +24,8 @@ func BenchmarkOpenWithOwnRules(b *testing.B) {
 	cfg.Params.InitialDifficulty = 1
 	cfg.Params.MaxBlockBytes = 1_000_000
 	cfg.CacheSize = 12 << 20 // as on a machine with 128 MB
-	if cfg.DataDir = os.Getenv("BENCHMARK_DIR"); cfg.DataDir != "" {
+	cfg.DataDir = os.Getenv("BENCHMARK_DIR")
+	if cfg.DataDir != "" {
 		openAndReportPeak(b, cfg)
 		return
 	}

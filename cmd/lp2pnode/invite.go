@@ -130,8 +130,8 @@ func newJoin(c *cli) *cobra.Command {
 		Long: `Join a network and run a node. For an open chain, pass the ADDRESS of one of its nodes, as a host
 name, HOST:PORT or a multiaddr. Any other network needs an INVITATION, which one of its nodes creates
 with lp2pnode invite. If the default data directory has another chain, the new one gets a directory
-beside it. On a terminal, the first chain beside the built-in one becomes your default, which
-lp2pnode chain use changes.
+beside it. On a terminal, the first chain beside the built-in one becomes your default, and so does
+your first permissioned ledger, unless you have chosen a default with lp2pnode chain use.
 
 You only need to join once; afterwards, start the node with the command that join prints.
 A member that has been away for so long that it does not know the network's owner any more joins
