@@ -114,7 +114,7 @@ func followLinks(t *testing.T, archive string) {
 	if log, err := exec.Command("tar", "-xzf", archive, "--strip-components=1", "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, log)
 	}
-	for _, example := range []string{"record.go", "record.mjs", "record.py"} {
+	for _, example := range []string{"record.go", "record.mjs", "record.py", "miner.py"} {
 		only(t, dir, "examples/"+example)
 	}
 	readme, err := os.ReadFile(filepath.Join(dir, "README.md"))

@@ -19,8 +19,8 @@ from typing import Any
 REPOSITORY = "https://github.com/lp2pnode/lp2pnode"
 INDEX = "docs/README.md"
 # The files that come with the manual, as Git pathspecs.
-SHIPPED = [":(glob)*.md", "LICENSE", "docs/*.md", "docs/images", "examples/record.*", "deploy/*.service",
-           "deploy/*.timer", "deploy/lp2pnode-backup",
+SHIPPED = [":(glob)*.md", "LICENSE", "docs/*.md", "docs/images", "examples/record.*", "examples/miner.py",
+           "deploy/*.service", "deploy/*.timer", "deploy/lp2pnode-backup",
            "deploy/monitoring"]
 
 CODE = r"^ *(?P<fence>```+)(?s:.*?)^ *(?P=fence)|(?P<ticks>`+)[^\n]+?(?P=ticks)"

@@ -40,6 +40,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
 	`^psql |postgresql-\*`,                        // TestPostgreSQLIsRecorded
 	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
+	`^git clone REPOSITORY `,                      // the tests run in a clone
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
