@@ -135,7 +135,7 @@ const maxRecordData = 1024
 // mention is a client.Record as the route sends it. The Go client needs no mark, because it completes the data.
 type mention struct {
 	client.Record
-	Truncated bool `json:"truncated,omitempty" doc:"the data is longer, and /v1/transactions/{id} has all of it. Earlier releases truncate without this mark"`
+	Truncated bool `json:"truncated,omitempty" doc:"the data is longer, and /v1/transactions/{id} has all of it"`
 }
 
 func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]mention], error) {

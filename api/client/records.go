@@ -63,7 +63,7 @@ type RecordEntry struct {
 	Subject    string          `json:"subject,omitempty"`
 	File       *record.File    `json:"file,omitempty" doc:"set for a file, without its content"`
 	Text       string          `json:"text,omitempty" doc:"a text, or the reason for a withdrawal"`
-	Truncated  bool            `json:"truncated,omitempty" doc:"the text or the file's name is longer, and this entry has at most its first 1024 bytes; whole_texts=true prevents that. Earlier releases truncate without this mark"`
+	Truncated  bool            `json:"truncated,omitempty" doc:"the text or the file's name is longer, and this entry has at most its first 1024 bytes; whole_texts=true prevents that"`
 	Withdrawal bool            `json:"withdrawal,omitempty" doc:"it withdraws the previous record of its issuer about the subject"`
 	Standing   record.Standing `json:"standing" doc:"whether its issuer has replaced or withdrawn it"`
 }

@@ -23,8 +23,7 @@ const aboutEnd = `Once validators with more than two thirds of the voting power 
   - No vote can reopen the ledger.
 
 Its records, receipts and proofs stay valid, and a single node can serve them. Do not end a ledger
-whose records may still need to be withdrawn. Upgrade all nodes first, because an earlier release
-does not notice the end, and goes on accepting records that never become final.`
+whose records may still need to be withdrawn.`
 
 func newChainEnd(c *cli) *cobra.Command {
 	cmd := &cobra.Command{

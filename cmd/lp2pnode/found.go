@@ -51,7 +51,7 @@ If the default data directory has the built-in chain, the ledger gets a director
 terminal, the first such ledger becomes your default, which lp2pnode chain use changes.
 
 The ledger adopts rules 2, which give quicker receipts, as soon as all its nodes run. It keeps rules 1
-if one founder passes --rules 1 or runs a release that does not know rules 2.
+if one founder passes --rules 1.
 
 With --json, the command prints one line for each step: the invitation, the list, and the start of
 the node.`
@@ -121,7 +121,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	organisation := f.String("organisation", "", "Take part as the organisation with this `NAME`.")
 	confirm := f.String("confirm", "", "Confirm this genesis `HASH` without a prompt, after comparing it with every other organisation.")
 	administrator := f.String("administrator", "", "Use the administration key with this `ADDRESS`, which is kept on another machine, instead of creating keys.")
-	f.Uint64Var(&p.rules, "rules", chain.PairRules, "Found the ledger with this `VERSION` of the consensus rules. Pass 1 if nodes of earlier releases will join it.")
+	f.Uint64Var(&p.rules, "rules", chain.PairRules, "Found the ledger with this `VERSION` of the consensus rules. With 1, the validators can adopt rules 2 later (lp2pnode help upgrading).")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
 	return p.withResults(p.withSettings(p.keys.withPassphrase(withPurpose(cmd, toJoin)), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {

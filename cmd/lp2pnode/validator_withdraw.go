@@ -31,7 +31,7 @@ takes back only what concerns it. Once the deciding vote is in a block, it is to
 block is not final yet, and the command fails.
 
 The command replaces each vote with a placeholder that no other validator casts, and waits until a
-block has it. Earlier releases list that placeholder as a proposal, which nobody should second.`,
+block has it.`,
 		Example: "  lp2pnode validator withdraw\n  lp2pnode validator withdraw fifth",
 	}
 	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, name string) error {
