@@ -61,8 +61,9 @@ func TestSiteIsSelfContained(t *testing.T) {
 	pages, _ := filepath.Glob("../docs/*.md") // the pattern is valid
 	for _, page := range pages {
 		name := strings.NewReplacer("README.md", "index.html", ".md", ".html").Replace(filepath.Base(page))
-		if !slices.Contains(navigation, "/manual/"+name) {
-			t.Errorf("the navigation lacks %s", name)
+		want := name != "earlier-commits.html" // Only the pages on upgrades link to it.
+		if got := slices.Contains(navigation, "/manual/"+name); got != want {
+			t.Errorf("the navigation has %s: want %t, got %t", name, want, got)
 		}
 	}
 	for _, problem := range evaluate(crawl) {
@@ -70,15 +71,16 @@ func TestSiteIsSelfContained(t *testing.T) {
 	}
 }
 
-// crawl reads each page of the navigation. It returns the links to missing files or headings, and
-// whatever a page would load from another server.
+// crawl reads each page of the navigation, and the one that is not in it. It returns the links to missing
+// files or headings, and whatever a page would load from another server.
 const crawl = `(async () => {
 	const problems = [], fetched = new Map();
 	const get = path => {
 		if (!fetched.has(path)) fetched.set(path, fetch(path).then(async r => r.ok && new DOMParser().parseFromString(await r.text(), "text/html")));
 		return fetched.get(path);
 	};
-	for (const path of new Set([...document.querySelectorAll(".md-nav--primary a")].map(a => a.pathname))) {
+	const listed = [...document.querySelectorAll(".md-nav--primary a")].map(a => a.pathname);
+	for (const path of new Set([...listed, "/manual/earlier-commits.html"])) {
 		for (const element of (await get(path)).querySelectorAll("[href], [src]")) {
 			const url = new URL(element.getAttribute("href") ?? element.getAttribute("src"), location.origin + path);
 			if (url.origin !== location.origin) {

@@ -3,6 +3,7 @@ package docs_test
 import (
 	"io/fs"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +11,18 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/docs"
 )
+
+// earlierCommits is the page with the release notes of the commits before version 0.1.0.
+const earlierCommits = "earlier-commits.md"
+
+func readPage(t *testing.T, page string) string {
+	t.Helper()
+	raw, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(raw)
+}
 
 // newestFirst returns the commits of the releases.
 func newestFirst(t *testing.T) []string {
@@ -26,30 +39,59 @@ func newestFirst(t *testing.T) []string {
 func TestOnlyTheReleaseNotesNameReleases(t *testing.T) {
 	pages, _ := fs.Glob(docs.Pages(), "*.md") // the pattern is valid
 	releases := newestFirst(t)
-	linkToNotes := regexp.MustCompile(`releases\.md#\w+`)
+	linkOrAnchor := regexp.MustCompile(`(releases|earlier-commits)\.md#\w+|<a id="\w+"></a>`)
+	notes := ""
 	for _, page := range append(pages, "../README.md", "../CHANGELOG.md") {
 		if page == "protocol.md" { // It specifies what earlier releases send.
 			continue
 		}
-		raw, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
+		text := linkOrAnchor.ReplaceAllString(readPage(t, page), "")
+		if page == "releases.md" || page == earlierCommits {
+			notes += text
+			continue
 		}
-		text := linkToNotes.ReplaceAllString(string(raw), "")
 		for _, release := range releases {
-			named := strings.Contains(text, release)
-			if page == "releases.md" && !named {
-				t.Errorf("docs/releases.md does not name the release %s", release)
+			if strings.Contains(text, release) {
+				t.Errorf("%s names the release %s: move that text to docs/releases.md or docs/%s", page, release, earlierCommits)
 			}
-			if page != "releases.md" && named {
-				t.Errorf("%s names the release %s: move that text to docs/releases.md", page, release)
-			}
+		}
+	}
+	for _, release := range releases {
+		if !strings.Contains(notes, release) {
+			t.Errorf("neither docs/releases.md nor docs/%s names the release %s", earlierCommits, release)
+		}
+	}
+}
+
+func TestOnlyThePagesOnUpgradesLinkToEarlierCommits(t *testing.T) {
+	pages, _ := fs.Glob(docs.Pages(), "*.md") // the pattern is valid
+	var linking []string
+	for _, page := range append(pages, "../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md") {
+		links := link.FindAllStringSubmatch(readPage(t, page), -1)
+		if slices.ContainsFunc(links, func(m []string) bool { return path.Base(m[1]) == earlierCommits }) {
+			linking = append(linking, page)
+		}
+	}
+	if want := []string{"compatibility.md", "releases.md", "upgrading.md"}; !slices.Equal(linking, want) {
+		t.Errorf("want exactly %v to link to %s, got %v", want, earlierCommits, linking)
+	}
+}
+
+func TestFormerAnchorsOfTheReleaseNotesLeadToTheirSteps(t *testing.T) {
+	notes := readPage(t, "releases.md")
+	steps := readPage(t, earlierCommits)
+	for _, anchor := range strings.Fields("c6d7a93 0899b08 3df3bd2 c6288a6 792ac13 2234fc0 60d6a7a 868503c 43feaf4 d2e1cd1") {
+		if section, _ := sectionAfter(notes, anchor); !strings.Contains(section, "]("+earlierCommits+")") {
+			t.Errorf("releases.md#%s does not lead on to %s", anchor, earlierCommits)
+		}
+		if !hasHeading(steps, anchor) {
+			t.Errorf("%s has no section #%s", earlierCommits, anchor)
 		}
 	}
 }
 
 func TestReleaseNotesAreOrderedByRelease(t *testing.T) {
-	page, err := os.ReadFile("releases.md")
+	page, err := os.ReadFile(earlierCommits)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ const module = "github.com/lp2pnode/lp2pnode"
 func TestGoAPIOfReleasesIsKept(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	// The second release contradicts the first; see docs/releases.md.
+	// The second release contradicts the first; see docs/earlier-commits.md.
 	eachReleaseSince(t, "43feaf4", func(t *testing.T, r release) {
 		if exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run() != nil {
 			t.Skipf("this clone does not have commit %s (run git fetch --unshallow)", r)

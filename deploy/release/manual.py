@@ -18,6 +18,8 @@ from typing import Any
 
 REPOSITORY = "https://github.com/lp2pnode/lp2pnode"
 INDEX = "docs/README.md"
+# The page that only those who upgrade need. The site has it, but neither the index nor the navigation lists it.
+UNLISTED = "docs/earlier-commits.md"
 # The files that come with the manual, as Git pathspecs.
 SHIPPED = [":(glob)*.md", "LICENSE", "docs/*.md", "docs/images", "examples/record.*", "examples/miner.py",
            "deploy/*.service", "deploy/*.timer", "deploy/lp2pnode-backup",
@@ -89,7 +91,7 @@ def navigation(places: dict[str, str]) -> list[dict[str, Any]]:
     A row of a table or an item of a list counts before a link in a sentence.
     """
     sections: dict[str, list[dict[str, str]]] = {}
-    listed = {INDEX}
+    listed = {INDEX, UNLISTED}
     parts = re.split(r"(?m)^##+ +(.+)$", Path(INDEX).read_text(encoding="utf-8"))
     for start in (r"^(?:\||[-*]|\d+\.) *\**", ""):
         for heading, text in zip(parts[1::2], parts[2::2]):
