@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"errors"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/lp2pnode/lp2pnode/p2p/internal/deflate"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -26,7 +28,7 @@ var (
 	dropAuthor     = dropReason{"message with an author", "the peer has to publish without the fields from, seqno and key"}
 	dropNoStatus   = dropReason{ruleNoStatus, "the peer had not sent its status yet, which is harmless just after it has connected"}
 	dropTopic      = dropReason{"unknown topic", "this node does not subscribe to the topic of the message"}
-	dropUnreadable = dropReason{"unreadable message", "the message exceeds the chain's size limit, or is no RPC of GossipSub"}
+	dropUnreadable = dropReason{"unreadable message", "the message exceeds the chain's size limit, is no RPC of GossipSub, or breaks the rules of compression"}
 	dropScore      = dropReason{"low score", "after too many invalid messages, GossipSub ignores the peer for up to an hour"}
 	dropRate       = dropReason{"rate limit", "the peer sends more messages than this node accepts from one peer"}
 	dropBusy       = dropReason{"node busy", "this node could not validate the messages in time, and fetches what it missed later"}
@@ -82,12 +84,12 @@ func (h watchedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandl
 
 type watchedStream struct {
 	network.Stream
-	ended bool // a read has failed; owned by the stream's handler
+	ended bool // a read has failed, and not for what the peer has sent; owned by the stream's handler
 }
 
 func (s *watchedStream) Read(p []byte) (int, error) {
 	n, err := s.Stream.Read(p)
-	if err != nil {
+	if err != nil && !errors.Is(err, deflate.ErrInvalid) {
 		s.ended = true
 	}
 	return n, err

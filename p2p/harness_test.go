@@ -101,6 +101,12 @@ func onMachine(m *simnet.Machine) []libp2p.Option {
 // start runs a node. The network uses l, or m if l is nil.
 func start(t testing.TB, m *memory, l Ledger, options ...func(*Config)) *testNode {
 	t.Helper()
+	return startWithHost(t, HostConfig{Key: newKey()}, m, l, options...)
+}
+
+// startWithHost is start with further settings of the host.
+func startWithHost(t testing.TB, hostConfig HostConfig, m *memory, l Ledger, options ...func(*Config)) *testNode {
+	t.Helper()
 	if l == nil {
 		l = m
 	}
@@ -111,7 +117,8 @@ func start(t testing.TB, m *memory, l Ledger, options ...func(*Config)) *testNod
 		set(&cfg)
 	}
 	cfg.Reputation = cmp.Or(cfg.Reputation, reputation.New(reputation.Config{Logger: log, Now: cfg.Now}))
-	h, addr := hostWith(t, HostConfig{Key: newKey(), Reputation: cfg.Reputation})
+	hostConfig.Reputation = cfg.Reputation
+	h, addr := hostWith(t, hostConfig)
 	pool, ok := l.(Pool)
 	if !ok {
 		pool = l.(*ledger.Ledger).Transactions()

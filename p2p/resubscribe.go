@@ -81,7 +81,7 @@ func (r *remote) ensureGossip() {
 	}
 	// After this event, GossipSub opens a stream unless it has one.
 	if emitter, err := r.n.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated)); err == nil {
-		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: r.ID, Added: pubsub.GossipSubDefaultProtocols})
+		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: r.ID, Added: gossipProtocols})
 		_ = emitter.Close()
 	}
 }

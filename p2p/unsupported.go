@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
@@ -47,5 +46,5 @@ func (r *remote) lacksGossip() bool {
 	r.n.mu.Lock()
 	isSettled := r.n.cfg.Now().Sub(r.Connected) > time.Minute
 	r.n.mu.Unlock()
-	return isSettled && listed(identify.IDPush) && !slices.ContainsFunc(pubsub.GossipSubDefaultProtocols, listed)
+	return isSettled && listed(identify.IDPush) && !slices.ContainsFunc(gossipProtocols, listed)
 }
