@@ -172,7 +172,7 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 }
 
 // TestValidatorsAreUpgradedUnderLoad replaces the binaries of the tutorial's four validators one by
-// one. While one is off, a block needs the votes of all others, of both versions.
+// one, and rolls one of them back. While one is off, a block needs the votes of all others, of both versions.
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
@@ -208,17 +208,22 @@ func testUpgradeUnderLoad(t *testing.T, old string) {
 	awaitFinal(t, 0, nodes...)
 
 	finish := recordSteadily(t, rulesOf(t, genesis), apis)
-	for i, p := range nodes {
+	replace := func(i int, program string) {
 		requireNoPenalty(t, nodes...)
 		requireHonest(t, nodes...)
+		p, other := nodes[i], nodes[(i+1)%len(nodes)]
 		p.Stop()
-		other := nodes[(i+1)%len(nodes)]
 		awaitFinal(t, other.status().Height, other)
-		p.Program = []string{"lp2pnode"}
+		p.Program = []string{program}
 		p.run()
 		apis[i].Store(p.API)
 		awaitFinal(t, other.status().Height, nodes...)
 	}
+	for i := range nodes {
+		replace(i, "lp2pnode")
+	}
+	replace(0, old)
+	replace(1, "lp2pnode") // While this one is off, the others need the votes of the one that was rolled back.
 	accepted := finish()
 	for _, p := range nodes {
 		p.requireFinalOnce(accepted)

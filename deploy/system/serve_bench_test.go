@@ -172,6 +172,10 @@ func (c *endpointConn) record() error {
 	if _, err = c.answer.ReadFrom(response.Body); err == nil && response.StatusCode != http.StatusOK {
 		err = &statusError{response.StatusCode, c.answer.String()}
 	}
+	if err == nil && response.Close { // serve ends the connections that it has accepted during its start.
+		_ = c.Close()
+		err = c.dial(context.Background())
+	}
 	return err
 }
 
