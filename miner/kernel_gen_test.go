@@ -1,3 +1,8 @@
+//go:build purego
+
+// The generator of the kernels needs avo, which takes longer to compile than all the rest of these tests. The build tag
+// keeps it out of `go test ./...`, and .ci/run sets that tag to lint and run it.
+
 package miner
 
 import (
