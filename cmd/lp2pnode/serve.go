@@ -72,7 +72,7 @@ func newServe(c *cli) *cobra.Command {
 		Use:     "serve",
 		Short:   "Run an HTTP gateway that signs and submits records for other applications.",
 		Long:    aboutServe,
-		Example: "  lp2pnode serve --token-file serve.token\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem",
+		Example: "  lp2pnode serve --token-file serve.token --recovery none\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem --recovery none",
 	}
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")

@@ -24,9 +24,9 @@ const (
 )
 
 const aboutAdoption = `Under rules 2, validators produce blocks as soon as records arrive, so receipts come at the speed of
-the network. An adoption cannot be undone. From then on, every node needs a release that knows these
-rules: an earlier one stops following the chain until it is upgraded, and refuses the data directory
-of a node that has adopted. Receipts, verifiers and clients keep working as they are.`
+the network. An adoption cannot be undone. From then on, a node that does not know these rules stops
+following the chain until it is upgraded, and refuses the data directory of a node that has adopted.
+Receipts, verifiers and clients keep working as they are.`
 
 func newValidatorAdopt(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
