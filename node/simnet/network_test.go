@@ -102,6 +102,16 @@ func TestDialTakesARoundTrip(t *testing.T) {
 	})
 }
 
+func TestDialFailsIfTheMachineMovesMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, here, there, l := line(t, 50*time.Millisecond, fast)
+		time.AfterFunc(10*time.Millisecond, func() { there.SetAddr(netip.MustParseAddr("44.0.0.1")) })
+		if _, err := here.Dial(t.Context(), l.at); !errors.Is(err, syscall.EHOSTUNREACH) {
+			t.Errorf("want an unreachable host, got %v", err)
+		}
+	})
+}
+
 func TestBandwidthBoundsThroughput(t *testing.T) {
 	for _, b := range []Bandwidth{{Up: 8e6, Down: 80e6}, {Up: 80e6, Down: 8e6}} {
 		synctest.Test(t, func(t *testing.T) {

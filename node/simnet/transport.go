@@ -206,7 +206,7 @@ func (m *Machine) connect(to netip.AddrPort) (net.Conn, error) {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	far := m.net.machines[to.Addr()]
-	if !connected(m, far) {
+	if far == nil || !connected(m, far) { // The machine may have moved during the handshake.
 		return nil, opError("dial", to, syscall.EHOSTUNREACH)
 	}
 	l := far.listeners[to.Port()]
