@@ -126,11 +126,13 @@ type endpointConn struct {
 	name   string
 	sent   int
 	answer bytes.Buffer // the last one
+	// redials is set if record may replace Conn, because serve ends the connections that it has accepted during its start.
+	redials bool
 }
 
 func dialEndpoint(b *testing.B, to endpoint, name string) *endpointConn {
 	b.Helper()
-	c := &endpointConn{to: to, name: name}
+	c := &endpointConn{to: to, name: name, redials: true}
 	if err := c.dial(b.Context()); err != nil {
 		b.Fatal(err)
 	}
@@ -172,7 +174,7 @@ func (c *endpointConn) record() error {
 	if _, err = c.answer.ReadFrom(response.Body); err == nil && response.StatusCode != http.StatusOK {
 		err = &statusError{response.StatusCode, c.answer.String()}
 	}
-	if err == nil && response.Close { // serve ends the connections that it has accepted during its start.
+	if err == nil && response.Close && c.redials {
 		_ = c.Close()
 		err = c.dial(context.Background())
 	}
