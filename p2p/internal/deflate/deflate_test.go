@@ -39,7 +39,7 @@ func mixedMessage(rng *rand.Rand, size int) (message []byte) {
 // vote has the size of a real vote, and as much that is new.
 func vote(rng *rand.Rand) []byte {
 	return fmt.Appendf(nil, `{"chain":"%064x","hash":"%064x","height":7,"round":0,"signature":"%x","step":"finalize","validator":"12D3KooW%044d"}`,
-		1<<60, 1<<61, randomBytes(rng, 64), 3)
+		1<<20, 1<<21, randomBytes(rng, 64), 3)
 }
 
 func written(t testing.TB, messages ...[]byte) []byte {
