@@ -176,7 +176,7 @@ func TestReaderKeepsItsBounds(t *testing.T) {
 		"a small bomb on a new stream":     {zeros(1000), 0, errTooCompressed},
 		"eight times its length":           {padding(1000) + zeros(8000), 8000, nil},
 		"nine times its length":            {padding(1000) + zeros(9000), 8500, errTooCompressed},
-		"what the protocol lets one save":  {savings + zeros(64<<10), 10 + 64<<10, nil},
+		"half of the largest allowance":    {savings + zeros(64<<10), 10 + 64<<10, nil},
 		"a burst after saving up":          {savings + zeros(200<<10), 10 + maxAllowance + 32<<10, errTooCompressed},
 		"padding below the limit":          {padding(maxWithoutContent-100) + zeros(1), 1, nil},
 		"padding at the limit":             {padding(maxWithoutContent+10) + zeros(1), 0, errNoContent},

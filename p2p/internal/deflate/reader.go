@@ -12,7 +12,7 @@ import (
 const (
 	// readAhead is how many bytes a Reader takes from its stream at a time.
 	readAhead = 4 << 10
-	// maxAllowance caps the unused allowance. Half of it is what the protocol lets a writer save. The other half makes
+	// maxAllowance caps the unused allowance. Half of it covers a Writer's credit and one piece. The other half makes
 	// up for the Reader's buffers: it credits readAhead bytes before it decodes them, which earn 32 KiB, and it charges
 	// for up to DEFLATE's window of 32 KiB only after it has decoded them.
 	maxAllowance = 128 << 10

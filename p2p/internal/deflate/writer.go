@@ -2,7 +2,7 @@
 // side of such a stream can cause (protocol §8).
 //
 // DEFLATE can expand a byte a thousand times. Here, each byte of the stream earns an allowance of maxRatio bytes of
-// content. The allowance begins at zero, so that a new stream brings no credit, and it is capped, so that none can be
+// content. The allowance begins at zero, so that a new stream brings no credit, and it is capped, so that little can be
 // saved up for a burst. A Reader fails if the content exceeds the allowance, and a Writer pads to stay within it.
 package deflate
 
@@ -21,7 +21,7 @@ const (
 	// messages, whereas a streaming encoder would take a megabyte for each peer.
 	historySize = 4 << 10
 	// A Writer pays for each pieceSize bytes of a message in advance, and saves at most maxCredit. So the content of
-	// no section of its stream exceeds maxRatio times its length by more than their sum, and the protocol allows 64 KiB.
+	// no section of its stream exceeds maxRatio times its length by more than their sum, which maxAllowance covers.
 	pieceSize = 16 << 10
 	maxCredit = 32 << 10
 	// maxWrite is about how much a Writer writes at a time, so that a peer that does not read holds no further copy of a
