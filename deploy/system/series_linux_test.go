@@ -167,7 +167,7 @@ func TestSeriesOfAReleaseHasUnprovedLinks(t *testing.T) {
 	kill := f.start()
 	f.days(1, 2)
 	kill()
-	f.expect(f.series(), 2, "NOT PROVED YET: ", "start_unproved: ", "earlier releases")
+	f.expect(f.series(), 2, "NOT PROVED YET: ", "start_unproved: ", "Only record --follow makes links.")
 	f.expect(f.edited("sed -i s/evening/night/ logs/*0301").series(), 1, "differs: ")
 	f.program = "lp2pnode"
 	f.start()
