@@ -8,8 +8,7 @@ func (p *program) useApplicant() {
 	admin := p.newKey(member)
 	p.run("genesis new", genesis, "--chain-id applicant --consensus authority --organisation north="+admin,
 		"--validator", p.run("validator address --data-dir", member))
-	free, port := listen(p.t)
-	check(p.t, free.Close())
+	port := freePort(p.t)
 	north := p.start(member, "--genesis", genesis, "--members-only --listen /ip4/127.0.0.1"+port, "--announce /dns4/localhost"+port)
 	west := p.serve("join", north.ask("invite")["$.token"], "--organisation west --no-passphrase --data-dir applicant", onLoopback)
 	west.dataDir = "applicant"

@@ -18,8 +18,7 @@ const signatureForRules = "founding/east/adoption.json"
 
 // foundCommand returns the founder's command, with a free port.
 func (p *program) foundCommand() string {
-	free, port := listen(p.t)
-	check(p.t, free.Close())
+	port := freePort(p.t)
 	return "found founding --organisation north --with east --no-passphrase --data-dir founding/north --mdns=false --reach=false --listen /ip4/127.0.0.1" + port
 }
 

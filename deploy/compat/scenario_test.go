@@ -181,8 +181,7 @@ func (p *program) useAuthority() {
 	first, second := p.run("validator address --data-dir authority/node"), p.run("validator address --data-dir scratch/second")
 	p.run("genesis new authority/genesis.json --chain-id authority --consensus authority --interval 100ms",
 		"--validator", first, "--validator", second, "--allocate", alice+"=1000")
-	free, port := listen(p.t)
-	check(p.t, free.Close())
+	port := freePort(p.t)
 	// An invitation needs an announced address.
 	n := p.start("authority/node", genesis, "--members-only --listen /ip4/127.0.0.1"+port, "--announce /dns4/localhost"+port)
 	n.listMetrics(true)
