@@ -48,7 +48,7 @@ func (f facts) without(other facts) []string {
 type release string
 
 // frozenAs has the releases that offer and store exactly what an earlier one does, and share its directory.
-var frozenAs = map[release]release{"2234fc0": "7b7c336", "792ac13": "cb5bcfc", "c6288a6": "7600553", "3df3bd2": "3b45290", "0899b08": "a33a70e", "c6d7a93": "3e3f113"}
+var frozenAs = map[release]release{"2234fc0": "7b7c336", "792ac13": "cb5bcfc", "c6288a6": "7600553", "3df3bd2": "3b45290", "0899b08": "a33a70e", "c6d7a93": "3e3f113", "89d5114": "3a75b6a"}
 
 func (r release) file(name string) string {
 	return filepath.Join("testdata", string(cmp.Or(frozenAs[r], r)), name)
