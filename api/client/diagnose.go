@@ -11,7 +11,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// The codes that only a Diagnosis has. It may also have CodeBehind, or that of an error.
+// The codes of a Diagnosis. It may also have CodeBehind, or that of an error. SendProgress.Delay has CodeLeftOut
+// while transactions wait behind an unused nonce.
 const (
 	CodeNoBlocks    Code = "no_blocks"    // the node makes no blocks, and gets none
 	CodeSlowMining  Code = "slow_mining"  // the node mines, but too slowly for the difficulty

@@ -2,7 +2,7 @@ package client
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -30,45 +30,73 @@ func (d *driver) mustBeginBatch(t chain.Transaction, last *chain.Transaction, si
 	return size+len(chain.NewTransaction(t).Raw()) > maxBatchBytes // In a second request, it would wait behind the gap.
 }
 
-// releaseNonces acts on a refusal by a program's rule that came only when the transaction was submitted again, because
-// the first answer was lost. It refuses the items of that transaction, and has the later records signed again.
-//
-// All nodes run the same rule, so the first submission has had the same answer, unless the rule has begun since then.
-// An item therefore keeps its nonce if a node has ever been seen to hold its transaction, or if one holds it now.
-func (d *driver) releaseNonces(ctx context.Context, refused *chain.Transaction, why error) error {
-	isRefused := func(it *item) bool { return it.Transaction.ID() == refused.ID() }
-	var items []*item
-	lost := map[chain.Hash]bool{}
-	for _, it := range d.filter((*item).inFlight) {
-		isLaterRecord := it.Transaction.Nonce > refused.Nonce && it.want.Amount == 0 && !it.pinned
-		if it.wasPending || !isRefused(it) && !isLaterRecord {
-			continue
-		}
-		isLost, err := d.client.IsLost(ctx, it.Transaction.ID())
-		if err != nil { // The next round submits the refused transaction again, and so comes back here.
-			d.delay = err
-			return nil
-		}
-		if isLost {
-			items = append(items, it)
-			lost[it.Transaction.ID()] = true
+// submitPastRefusals submits transactions again that have to keep their nonces. If the node refuses some only because
+// they follow one that breaks a program's rule, they go into another request without that one. The node then holds
+// them behind the gap, so the key's next transaction frees them even if no command waits for them any more.
+func (d *driver) submitPastRefusals(ctx context.Context, txs []*chain.Transaction) []error {
+	errs := d.submit(ctx, txs)
+	if !slices.ContainsFunc(errs, breaksOwnRule) {
+		return errs
+	}
+	var later []*chain.Transaction
+	var positions []int
+	for i, err := range errs {
+		if p := refusal(err); p != nil && p.Rule == string(chain.RuleNonce) {
+			later = append(later, txs[i])
+			positions = append(positions, i)
 		}
 	}
-	// The outbox comes first, because a record that is signed again must not be forwarded with its old nonce.
-	if err := d.box.Remove(lost); err != nil {
+	for i, err := range d.submitPastRefusals(ctx, later) {
+		errs[positions[i]] = err
+	}
+	return errs
+}
+
+// giveUp acts on a refusal by a program's rule that came only when the transaction was submitted again, because the
+// first answer was lost. It refuses the items of that transaction alone. The later records keep their nonces, because
+// other programs may have taken them from the outbox meanwhile.
+//
+// All nodes run the same rule, so the first submission has had the same answer, unless the rule has begun since then.
+// The transaction therefore stays if a node has ever been seen to hold it, or if one holds it now.
+func (d *driver) giveUp(ctx context.Context, refused *chain.Transaction, why error) error {
+	items := d.filter(func(it *item) bool { return it.inFlight() && it.Transaction.ID() == refused.ID() })
+	if slices.ContainsFunc(items, func(it *item) bool { return it.wasPending }) {
+		return nil
+	}
+	isLost, err := d.client.IsLost(ctx, refused.ID())
+	if err != nil { // A later round submits the refused transaction again, and so comes back here.
+		d.delay = err
+	}
+	if !isLost {
+		return nil
+	}
+	if err := d.box.Remove(map[chain.Hash]bool{refused.ID(): true}); err != nil {
 		return err
 	}
 	for _, it := range items {
-		switch {
-		case isRefused(it):
-			d.refuse(it, why)
-		case it.resumed: // As in decide, another command may be waiting for the same record.
-			d.refuse(it, fmt.Errorf("transaction %s came after one that the program has refused; a command that waited for the record "+
-				"sends it again by itself, so send it again only if none did", it.Transaction.ID()))
-		default:
-			d.set(it, Sent{})
-		}
+		d.refuse(it, why)
 		d.again = true
+	}
+	return nil
+}
+
+// explainStranded notes why pending items wait, if they are behind a nonce that no item is going to use.
+func (d *driver) explainStranded(ctx context.Context) error {
+	missing := d.account.NextNonce
+	fillsGap := func(it *item) bool { return it.unsigned() || it.inFlight() && it.Transaction.Nonce == missing }
+	if hasValidators(d.rules) || slices.ContainsFunc(d.items, fillsGap) {
+		return nil
+	}
+	i := slices.IndexFunc(d.items, func(it *item) bool { return it.State == SendPending && it.Transaction.Nonce > missing })
+	if i < 0 {
+		return nil
+	}
+	s, err := d.client.Transaction(unconfirmed(ctx), d.items[i].Transaction.ID())
+	if err != nil {
+		return err
+	}
+	if s.Pending != nil && s.Detail != "" {
+		d.stranded = passing(CodeLeftOut, "an earlier transaction was refused or lost: %s", s.Detail)
 	}
 	return nil
 }

@@ -3,13 +3,13 @@ package client_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -45,18 +45,44 @@ func sendPastRule(t *testing.T, s *client.Sender, opts client.SendOptions, txs .
 }
 
 func TestRecordThatAnOwnRuleRefusesCostsOnlyItself(t *testing.T) {
-	for _, losesResponse := range []bool{false, true} {
-		t.Run(fmt.Sprint("lost response ", losesResponse), func(t *testing.T) {
-			n := newTestNode(t, withOwnRule)
-			posts := 0
-			n.api.HTTP.Transport = losing(func() bool { posts++; return losesResponse && posts == 1 })
-			s := n.sender(client.SenderConfig{Dir: t.TempDir()})
-			sendPastRule(t, s, noWait, records("a", "bad", "b", "panic", "bad", "c")...)
-			sendPastRule(t, s, noWait, records("panic")...)
-			sendPastRule(t, s, noWait, records("d")...)
-			n.want("a", "b", "c", "d")
-		})
+	n := newTestNode(t, withOwnRule)
+	s := n.sender(client.SenderConfig{Dir: t.TempDir()})
+	sendPastRule(t, s, noWait, records("a", "bad", "b", "panic", "bad", "c")...)
+	sendPastRule(t, s, noWait, records("panic")...)
+	sendPastRule(t, s, noWait, records("d")...)
+	n.want("a", "b", "c", "d")
+}
+
+func TestRecordsKeepTheirNoncesIfTheAnswerWithARefusalIsLost(t *testing.T) {
+	n := newTestNode(t, withOwnRule)
+	posts := 0
+	n.api.HTTP.Transport = losing(func() bool { posts++; return posts == 1 })
+	s := n.sender(client.SenderConfig{Dir: t.TempDir()})
+	sendPastRule(t, s, noWait, records("a", "bad", "b", "panic", "bad", "c")...)
+	sendPastRule(t, s, noWait, records("panic")...)
+	sendPastRule(t, s, noWait, records("d", "e", "f", "g")...)
+	n.want("a", "d", "b", "e", "f", "c", "g")
+}
+
+func TestCallThatWaitsBehindARefusedRecordLearnsWhatFreesIt(t *testing.T) {
+	n := newTestNode(t, withOwnRule)
+	other := client.NewSender(client.New(n.api.Redacted()), senderKey, client.SenderConfig{})
+	posts := 0
+	n.api.HTTP.Transport = losing(func() bool { posts++; return posts == 1 })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var reason string
+	sent, _ := n.sender(client.SenderConfig{}).Send(ctx, client.SendOptions{Progress: func(p client.SendProgress) {
+		if reason == "" && client.CodeOf(p.Delay) == client.CodeLeftOut {
+			reason = p.Delay.Error()
+			send(t, other, noWait, "next")
+			n.mine(client.SettledConfirmations)
+		}
+	}}, records("bad", "a")...)
+	if sent[1].State != client.SendRecorded || !strings.Contains(reason, "lp2pnode record --text nonce-0") {
+		t.Errorf("the record is %s, after the reason %q", sent[1].State, reason)
 	}
+	n.want("next", "a")
 }
 
 func TestPaymentBehindARefusedRecordIsPaid(t *testing.T) {
@@ -78,7 +104,7 @@ func TestConcurrentCallsPassThoseThatAnOwnRuleRefuses(t *testing.T) {
 }
 
 func TestRepeatedCallPassesARefusedRecordThatTheOutboxHasKept(t *testing.T) {
-	for _, repeated := range [][]string{{"bad", "a", "b"}, {"a", "b"}} {
+	for _, repeated := range [][]string{{"bad", "a", "b"}, {"a", "b"}, {}} {
 		n := newTestNode(t, withOwnRule)
 		cfg := client.SenderConfig{Dir: t.TempDir()}
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -89,7 +115,7 @@ func TestRepeatedCallPassesARefusedRecordThatTheOutboxHasKept(t *testing.T) {
 		n.api = client.New(n.api.Redacted())
 		sendPastRule(t, n.sender(cfg), once, records(repeated...)...)
 		sendPastRule(t, n.sender(cfg), noWait, records("c")...)
-		n.want("a", "b", "c")
+		n.want("c", "a", "b")
 		if batches, _ := filepath.Glob(filepath.Join(cfg.Dir, "*", "*.jsonl")); len(batches) == 0 {
 			t.Error("the outbox has lost the pending records")
 		}
@@ -138,7 +164,7 @@ func TestRefusalReachesTheEndOfALargeBatch(t *testing.T) {
 	sendPastRule(t, n.sender(client.SenderConfig{}), noWait, records(texts...)...)
 }
 
-func TestResumedRecordsDoNotWaitBehindARefusedOne(t *testing.T) {
+func TestResumedRecordsWaitBehindARefusedOne(t *testing.T) {
 	n := newTestNode(t, withOwnRule)
 	cfg := client.SenderConfig{Dir: t.TempDir()}
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -147,9 +173,13 @@ func TestResumedRecordsDoNotWaitBehindARefusedOne(t *testing.T) {
 
 	n.api = client.New(n.api.Redacted())
 	sent, _ := n.sender(cfg).Resume(t.Context(), noWait, chain.Hash{})
-	if len(sent) != 3 || slices.ContainsFunc(sent, func(s client.Sent) bool { return s.State != client.SendRefused }) {
-		t.Fatalf("want three refusals, got %+v", sent)
+	want := []client.SendState{client.SendRefused, client.SendPending, client.SendPending}
+	if !slices.EqualFunc(sent, want, func(s client.Sent, state client.SendState) bool { return s.State == state }) {
+		t.Fatalf("want %s, got %+v", want, sent)
 	}
-	sendPastRule(t, n.sender(cfg), noWait, records("a", "b")...)
-	n.want("a", "b")
+	if kept, err := n.sender(cfg).Resume(t.Context(), noWait, chain.Hash{}); len(kept) != 2 || err != nil {
+		t.Fatalf("want the two valid records in the outbox, got %+v, %v", kept, err)
+	}
+	sendPastRule(t, n.sender(cfg), noWait, records("c")...)
+	n.want("c", "a", "b")
 }

@@ -26,6 +26,7 @@ type sendProgress struct {
 	changed time.Time // when last did
 	noted   time.Time // when the counts were printed without a terminal
 	delayed bool      // a reason for a delay was shown since the last change
+	gap     string    // what was last shown about an unused nonce
 
 	voter     chain.Address // who sends a validator's order, until a decision was shown; otherwise ""
 	askedVote time.Time     // when noteDecision last asked the node
@@ -74,7 +75,9 @@ func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error 
 	v.noteDecision(ctx)
 	stalled := (first || v.checkIsDue()) && v.warn(ctx)
 	idle := time.Since(v.changed)
-	if delay != nil && !v.delayed && (behind || idle > checkInterval) {
+	if client.CodeOf(delay) == client.CodeLeftOut {
+		v.noteGap(delay)
+	} else if delay != nil && !v.delayed && (behind || idle > checkInterval) {
 		v.delayed = true
 		v.line.note("trying again: " + delay.Error())
 	}
@@ -88,6 +91,14 @@ func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error 
 		return errNoProgress
 	}
 	return nil
+}
+
+// noteGap says once for each unused nonce that the transactions wait behind it, and how to fill it.
+func (v *sendProgress) noteGap(why error) {
+	if text := oneLine(why); text != v.gap {
+		v.gap = text
+		v.line.note("waiting, because " + text)
+	}
 }
 
 // noteDecision tells a voter who has to wait for a final block that the vote is decided already.

@@ -96,15 +96,16 @@ func playRefusedRecords(t *testing.T, seed uint64) {
 
 	want := map[string]int{}
 	var open atomic.Int64
-	// send begins a call with a refused record somewhere before its last one.
-	send := func() {
+	// send begins a call with a refused record somewhere before its last one, and returns how many are refused.
+	send := func() (refusals int) {
 		var txs []chain.Transaction
 		for range 2 + s.rng.IntN(5) {
 			text := fmt.Sprint("reading ", len(want))
 			want[text] = 1
 			txs = append(txs, chain.Transaction{Data: text})
 		}
-		for range 1 + s.rng.IntN(2) {
+		refusals = 1 + s.rng.IntN(2)
+		for range refusals {
 			txs = slices.Insert(txs, s.rng.IntN(len(txs)), chain.Transaction{Data: []string{"bad", "panic"}[s.rng.IntN(2)]})
 		}
 		open.Add(1)
@@ -121,6 +122,7 @@ func playRefusedRecords(t *testing.T, seed uint64) {
 				}
 			}
 		}()
+		return refusals
 	}
 	mine := func(n *Node, count int) {
 		for range count {
@@ -147,7 +149,7 @@ func playRefusedRecords(t *testing.T, seed uint64) {
 	}
 
 	link.losesAnswer.Store(true)
-	send()
+	refusals := send()
 	s.await("the submission", time.Minute, func() bool { return !link.losesAnswer.Load() })
 	s.Crash(home)
 	mine(other, s.rng.IntN(3))
@@ -155,6 +157,12 @@ func playRefusedRecords(t *testing.T, seed uint64) {
 	link.connect(t.Context(), home)
 	s.RequireOneTip(5 * time.Minute)
 
+	// The refusals in the lost answer have left their nonces unused.
+	for i := range refusals {
+		text := fmt.Sprint("next ", i)
+		want[text] = 1
+		must(sender.Send(t.Context(), client.SendOptions{NoWait: true}, chain.Transaction{Data: text}))
+	}
 	for i := 0; open.Load() > 0; i++ {
 		if i == 40 {
 			t.Fatalf("%d calls still wait", open.Load())
