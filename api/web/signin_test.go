@@ -155,3 +155,36 @@ func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
 		t.Errorf("want the file, the folder and the late file once each, got %q", got)
 	}
 }
+
+func TestKeyAndUnsentRecordSurviveSigningOut(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t, func(p *chain.Params) { p.Allocations[defaults.ClosedMark] = 0 })
+	secret, _, err := token.SetOf(n).Add("anna", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.openAsClerk(n.url + "/#token=" + secret)
+	eval[bool](b, losePosts)
+	b.choose("#findfile", "unsent", []byte("unsent"))
+	b.press("unsent", ".record")
+	b.awaitText(rowOf("unsent"), "the node does not answer")
+
+	b.do(chromedp.Click(chromedp.CSS("#signout button")))
+	b.awaitText("#signin", "only to readers with a token")
+	if stored := eval[string](b, `JSON.stringify([localStorage, sessionStorage])`); strings.Contains(stored, secret) {
+		t.Errorf("the browser still has the token: %s", stored)
+	}
+	if got := n.recordsOfClerk(); len(got) != 0 {
+		t.Fatalf("the record was sent too early: %q", got)
+	}
+
+	b.paste("#token", secret)
+	b.do(chromedp.Click(chromedp.CSS("#signin button")))
+	b.awaitRow("unsent", "recorded")
+	b.choose("#findfile", "next", []byte("next"))
+	b.press("next", ".record")
+	b.awaitRow("next", "recorded")
+	if got := n.recordsOfClerk(); len(got) != 2 {
+		t.Errorf("want both files once from the clerk's key, got %q", got)
+	}
+}

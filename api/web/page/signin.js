@@ -82,6 +82,22 @@ async function signIn(kind, token) {
 }
 
 /**
+ * Shows the button that signs out, if this browser has a token. The user's key and unsent records stay in the storage.
+ * @param {HTMLElement} place the hidden parent of the button
+ */
+export async function offerSignOut(place) {
+  await followLink();
+  place.hidden = readingToken() === "";
+  place.querySelector("button")?.addEventListener("click", () => {
+    localStorage.removeItem(storageName());
+    localStorage.removeItem(storageName("reader"));
+    location.reload();
+  });
+  // The other tabs would go on showing the ledger, and their streams would stay open.
+  addEventListener("storage", (e) => { if (e.key === storageName() && e.newValue === null) location.reload(); });
+}
+
+/**
  * Replaces the page by a form for the token. The promise stays pending, so that the page asks the node no more.
  * @returns {Promise<never>}
  */
