@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -85,4 +86,65 @@ func TestNightlyJobWaitsAnHourForItsLock(t *testing.T) {
 
 	m.write("bin/flock", "#!/bin/bash\necho flock $*; exit 1")
 	m.fail("lp2pnode-backup save", "flock --timeout 3600 9\nlp2pnode-backup: another backup, check or restore is running, and has not ended within an hour")
+}
+
+// duringBackup runs a command while another machine stores a backup in the repository, which has to succeed.
+func duringBackup(command string) string {
+	return `exec 3> >(restic backup --stdin --host other --no-cache)
+		other=$!
+		until ls repository/locks | grep -qxE '[0-9a-f]{64}'; do kill -0 $other; sleep 0.02; done
+		` + command + `
+		echo data >&3; exec 3>&-; wait $other`
+}
+
+func TestNightlyJobRemovesNothingFromADamagedRepository(t *testing.T) {
+	m := newBackupMachine(t)
+	m.startService("lp2pnode", "union").Stop()
+	m.succeed("lp2pnode-backup save; chmod -R u+w repository", "Checked part 1 of 7")
+	pack := m.repositoryFiles()["data"]
+	// restic assigns a pack to a part by the first byte of its name.
+	first, err := strconv.ParseUint(filepath.Base(pack)[:2], 16, 8)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := first%7 + 1
+	m.write("var/lib/.lp2pnode-backup-part", fmt.Sprintln(part))
+	m.succeed("cp " + pack + " sound; printf damaged | dd conv=notrunc bs=1 seek=20 of=" + pack)
+	const lastBackup = "var/lib/lp2pnode/last-backup"
+	m.succeed("touch -d @1000 " + lastBackup)
+
+	for range 2 {
+		m.fail("lp2pnode-backup save", "no old one was removed; if the repository is damaged, a new backup does not help")
+	}
+	m.succeed("test $(stat -c %Y " + lastBackup + ") = 1000")
+	m.succeed(duringBackup("lp2pnode-backup save"), "is repeated", "stay until a later night")
+	m.succeed("test $(stat -c %Y " + lastBackup + ") != 1000")
+	if own := m.snapshots("--tag lp2pnode-backup"); len(own) != 4 {
+		t.Errorf("want the backups of all four nights, got %q", own)
+	}
+
+	// Only the first of the two checks meets the damage.
+	m.wrapCheck(`"${restic[@]}" || { cp "$ROOT/sound" ` + pack + `; exit 1; }`)
+	m.succeed("lp2pnode-backup save", "is repeated", fmt.Sprintf("Checked part %d of 7", part))
+	if own := m.snapshots("--tag lp2pnode-backup"); len(own) > 3 {
+		t.Errorf("want the earlier backups of this day removed, got %q", own)
+	}
+}
+
+// wrapCheck runs a script in place of restic check. Its array restic has the real command.
+func (m *backupMachine) wrapCheck(script string) {
+	program := strings.TrimSpace(m.succeed("type -P restic"))
+	m.write("bin/restic", "#!/bin/bash\nset -e\nrestic=("+program+` "$@"); [ "$1" = check ] || exec "${restic[@]}"`+"\n"+script)
+}
+
+func TestNightlyCheckGoesRoundWhileAnotherMachineStoresItsBackup(t *testing.T) {
+	m := newBackupMachine(t)
+	m.startService("lp2pnode", "union").Stop()
+	m.write("var/lib/.lp2pnode-backup-part", "7\n")
+	m.wrapCheck("cd $ROOT\n" + duringBackup(`"${restic[@]}"`)) // A check that takes its exclusive lock would fail here.
+	m.succeed("lp2pnode-backup save", "Checked part 7 of 7")
+	m.succeed("lp2pnode-backup save; cat var/lib/.lp2pnode-backup-part", "Checked part 1 of 7", "\n2\n")
+	if others := m.snapshots("--host other"); len(others) != 2 {
+		t.Errorf("want two backups of the other machine, got %q", others)
+	}
 }

@@ -98,7 +98,7 @@ var Table = []Entry{
 	{"max-hashrate.txt", OfChain, InNoBackup, "The limit that a miner has given itself."},
 	{CatchUpName, OfChain, InNoBackup, "The height that the node has yet to reach."},
 	{LastSnapshotName, OfChain, InNoBackup, "Its time is that of the last snapshot."},
-	{LastBackupName, OfChain, InNoBackup, "Its time is that of the last backup that the nightly job has stored."},
+	{LastBackupName, OfChain, InNoBackup, "Its time is that of the last backup that the nightly job has stored without finding damage in the repository."},
 	{"default.txt", OfChain, InNoBackup, "The directory that has taken the place of this one as your default."},
 	{ManifestName, OfChain, InEveryBackup, "The description of a backup, or of the one from which the chain comes."},
 	{DatabaseName, OfChain, InEveryBackup, "The store, with all blocks, certificates, recoveries and pending transactions."},
