@@ -45,7 +45,7 @@ because the block ends up on a side branch if another miner extends the chain fi
 
 // mineBlock mines one block with the settings of the command, and shows its progress on a terminal.
 func (c *cli) mineBlock(ctx context.Context) (*chain.Block, error) {
-	node, err := c.options.clientOfOneNode()
+	node, err := c.options.clientOfOneNode(ctx)
 	if err != nil {
 		return nil, err
 	}

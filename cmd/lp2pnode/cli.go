@@ -147,7 +147,7 @@ func (c *cli) withDataDir(cmd *cobra.Command, run action, more ...string) *cobra
 // withNode makes a command ask a running node.
 func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
-		node, err := c.options.client()
+		node, err := c.options.client(ctx)
 		if err != nil {
 			return err
 		}

@@ -62,7 +62,7 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		ctx := cmd.Context()
 		mayHaveNode := !o.given("data-dir") && o.values["api"].text != "off" && !o.location.hasNoNode()
 		if o.isFlag("api") || mayHaveNode {
-			api, err := o.clientOfOneNode()
+			api, err := o.clientOfOneNode(ctx)
 			if err != nil {
 				return err
 			}
@@ -78,7 +78,11 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		}
 		d, err := c.openDirectory(o, access())
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
-			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
+			api, err := o.clientOfDirectory(ctx, locked.Holder.API)
+			if err != nil {
+				return err
+			}
+			return o.askNode(ctx, api, run, args)
 		} else if ok {
 			return fmt.Errorf("%w, or run its node with an API, through which this command would ask it", stopFirst(err))
 		} else if err != nil {

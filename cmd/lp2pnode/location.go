@@ -160,7 +160,7 @@ func (l *location) hasNoNode() bool { return l.NoNode != "" && l.NoNode != locat
 // client returns a client of the node that --api, LP2P_API or --config names, or else of the one that
 // locate has found. If only a data directory is named, it is the node that uses it, and not another one
 // of this machine.
-func (o *options) client() (*client.Client, error) {
+func (o *options) client(ctx context.Context) (*client.Client, error) {
 	addr, dir := o.values["api"], o.node.DataDir
 	if addr.text == "off" {
 		return nil, usagef("%s is off: pass the address of a node with --api", addr.at("api"))
@@ -168,9 +168,10 @@ func (o *options) client() (*client.Client, error) {
 	if err := o.location.checkNode(); err != nil {
 		return nil, err
 	}
-	if !o.given("api") && o.given("data-dir") {
+	namesOnlyDirectory := !o.given("api") && o.given("data-dir")
+	if namesOnlyDirectory {
 		if holder, err := store.ReadHolder(vfs.Default, dir); err == nil && holder.API != "" {
-			return o.clientAt(holder.API), nil
+			return o.clientOfDirectory(ctx, holder.API)
 		}
 		// A directory without a chain has only keys, which any node can serve.
 		_, err := os.Stat(dir)
@@ -183,11 +184,34 @@ func (o *options) client() (*client.Client, error) {
 	if err := o.env.checkTokens(address); err != nil {
 		return nil, err
 	}
+	if namesOnlyDirectory {
+		return o.clientOfDirectory(ctx, address)
+	}
 	api := o.clientAt(address)
 	if o.genesisFile != "" {
 		api.PreferChain(genesisHash(o.node.Params))
 	}
 	return api, nil
+}
+
+// clientOfDirectory is clientAt for an address that the user has not given, and that stands for the node of the data
+// directory. It fails if a node of another chain answers there, which may have taken the port since the directory's node
+// stopped or crashed. A directory with only keys or the trial can use any node.
+func (o *options) clientOfDirectory(ctx context.Context, address string) (*client.Client, error) {
+	own := describeChain(o.node.DataDir)
+	if own.Genesis == (chain.Hash{}) || own.IsTrial {
+		return o.clientAt(address), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	api := o.quietClientAt(address) // It sends a token only after status 401.
+	stop := o.warnings.explainWait(ctx, api)
+	status, err := api.Status(ctx)
+	stop()
+	if err == nil && status.Genesis != own.Genesis {
+		return nil, errNoNode(own.Dir)
+	}
+	return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
 }
 
 func errNoNode(dir string) error {

@@ -207,7 +207,7 @@ func (p *packer) rules(ctx context.Context) (*chain.Rules, error) {
 		}
 		return chain.NewRules(params)
 	}
-	node, err := p.options.client()
+	node, err := p.options.client(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -91,7 +91,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
-		if s.node, err = c.options.client(); err != nil {
+		if s.node, err = c.options.client(ctx); err != nil {
 			return err
 		}
 		if err := limitRecoveries(cmd, s.node); err != nil {

@@ -106,7 +106,7 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if flags := cmd.Flags(); flags.Changed("rate") && !flags.Changed("item-rate") {
 		s.itemRate = s.rate
 	}
-	if err := s.prepare(log.Logger); err != nil {
+	if err := s.prepare(ctx, log.Logger); err != nil {
 		return err
 	}
 	if err := limitRecoveries(cmd, s.sender.node); err != nil {
@@ -167,8 +167,8 @@ func (s *serveCommand) check(cmd *cobra.Command) error {
 }
 
 // prepare reads the certificate and the token, and checks that there is a key.
-func (s *serveCommand) prepare(log *slog.Logger) (err error) {
-	if s.sender.node, err = s.options.client(); err != nil {
+func (s *serveCommand) prepare(ctx context.Context, log *slog.Logger) (err error) {
+	if s.sender.node, err = s.options.client(ctx); err != nil {
 		return err
 	}
 	logWarnings(s.sender.node, log)

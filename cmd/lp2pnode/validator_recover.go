@@ -73,7 +73,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	if err != nil {
 		return usagef("--validator: %w", err)
 	}
-	node, err := c.options.clientOfOneNode()
+	node, err := c.options.clientOfOneNode(ctx)
 	if err != nil {
 		return err
 	}

@@ -51,8 +51,8 @@ func (g *gaplessFlags) period() (audit.Period, error) {
 }
 
 // chooseNodeOfAudit goes on without a node only if the genesis file is there, and the user has named none.
-func (v *verifier) chooseNodeOfAudit(o *job.VerifyOptions) error {
-	err := v.chooseNode(o)
+func (v *verifier) chooseNodeOfAudit(ctx context.Context, o *job.VerifyOptions) error {
+	err := v.chooseNode(ctx, o)
 	if o.Genesis != nil && !v.export.namesNode {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return asUsage(err)
 	}
-	if err := v.chooseNodeOfAudit(&o); err != nil {
+	if err := v.chooseNodeOfAudit(ctx, &o); err != nil {
 		return asUsage(err)
 	}
 	found, err := audit.Gapless(waitWhileBehind(ctx), dir, period, o)

@@ -51,7 +51,7 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 		known.Genesis = params.Canonical()
 		return known, nil
 	}
-	node, err := v.client()
+	node, err := v.client(ctx)
 	if node == nil {
 		return nil, err
 	}

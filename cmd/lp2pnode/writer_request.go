@@ -86,7 +86,7 @@ func (c *cli) prepareRequest(ctx context.Context, name string, key chain.Address
 		rules, err := chain.NewRules(params)
 		return rules, advice, err
 	}
-	node, err := c.options.client()
+	node, err := c.options.client(ctx)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; without a node, pass --genesis FILE", err)
 	}
