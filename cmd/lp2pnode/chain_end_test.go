@@ -22,6 +22,7 @@ func newEndingDesk(t *testing.T) (*desk, *client.Client) {
 	cfg.NodeSigner = nil
 	cfg.DataDir = t.TempDir()
 	cfg.Reach = false
+	cfg.Params.Reward = 0 // Otherwise the ledger could never adopt rules 2.
 	own, err := node.Address(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +70,8 @@ func TestValidatorsEndTheirLedger(t *testing.T) {
 	d.want("chain end test --json", exitSuccess, `^\{\s*"ended".*`+last.Hash.String())
 	d.want("status", exitSuccess, `ended +on [-0-9]+ with block \d+`)
 	d.want("validator withdraw", exitSuccess, "nothing to withdraw.*have ended the ledger with block")
+	d.want("validator adopt 2", exitSuccess, `The ledger has ended with block \d+ under rules 1, so it cannot adopt other rules.\n$`)
+	d.want("validator adopt 2 --check", exitSuccess, "^The ledger has ended")
 	d.want("status --ready", exitSuccess, "an ended ledger needs none")
 	d.want("validator list", exitSuccess, "keyless validator.*have ended the ledger with block")
 	d.want("doctor", exitSuccess, "ledger +ok +the validators have ended this ledger")

@@ -103,7 +103,7 @@ var signingTable = []signingRow{
 	signing("expel $MINOR", doesOn(kindsWithVotes, "sent+1 validators-1", "no longer a validator"), doesOn(everyKind, "", "nothing to do")),
 	signing("validator nominate $NODE", refusesOn(kindMined, "validator"), doesOn(everyKind, "", "owns the network")),
 	signing("validator adopt 2", doesOn(kindAuthority|kindOrganisations, "rules+2 sent+1", ""), refusesOn(kindsRunning, "authority"),
-		doesOn(kindEnded, "", "rules 1 stay in force")),
+		doesOn(kindEnded, "", "The ledger has ended")),
 	signing("chain end test", doesOn(kindsWithVotes, "ended+1 sent+1 validators+1", "has ended"), doesOn(kindEnded, "", "has ended"),
 		refusesOn(kindMined|kindStake, "nobody can vote to end it")),
 }

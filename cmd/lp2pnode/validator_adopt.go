@@ -54,16 +54,23 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 		case *check && *withdraw, *quorum && (*check || *withdraw):
 			return usagef("pass only one of --check, --quorum and --withdraw")
 		}
-		if status, err := node.Status(ctx); err == nil && status.Rules == 0 {
+		status, err := node.Status(ctx)
+		if err == nil && status.Rules == 0 {
 			return errors.New("the node runs a release that cannot adopt rules: upgrade it and restart it first (lp2pnode help upgrading)")
+		}
+		report := show(c, printAdoption)
+		if err == nil && status.Ended != nil {
+			report = show(c, func(out *printer, a *client.Adoption) {
+				out.printf("The ledger has ended with block %d under rules %d, so it cannot adopt other rules.\n", status.Ended.Height, a.Rules)
+			})
 		}
 		switch {
 		case *check:
-			return show(c, printAdoption)(node.Adoption(ctx, version))
+			return report(node.Adoption(ctx, version))
 		case *withdraw:
-			return show(c, printAdoption)(node.WithdrawAdoption(ctx, version))
+			return report(node.WithdrawAdoption(ctx, version))
 		}
-		return show(c, printAdoption)(c.adopt(ctx, node, client.AdoptionRequest{Version: version, Quorum: *quorum}))
+		return report(c.adopt(ctx, node, client.AdoptionRequest{Version: version, Quorum: *quorum}))
 	})
 }
 
