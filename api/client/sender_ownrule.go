@@ -52,32 +52,64 @@ func (d *driver) submitPastRefusals(ctx context.Context, txs []*chain.Transactio
 	return errs
 }
 
-// giveUp acts on a refusal by a program's rule that came only when the transaction was submitted again, because the
-// first answer was lost. It refuses the items of that transaction alone. The later records keep their nonces, because
-// other programs may have taken them from the outbox meanwhile.
+// giveUpRefused acts on the refusals by a program's rule that came only when transactions were submitted again, because
+// the first answer was lost. It refuses the items of those transactions alone. The later records keep their nonces,
+// because other programs may have taken them from the outbox meanwhile.
 //
 // All nodes run the same rule, so the first submission has had the same answer, unless the rule has begun since then.
-// The transaction therefore stays if a node has ever been seen to hold it, or if one holds it now.
-func (d *driver) giveUp(ctx context.Context, refused *chain.Transaction, why error) error {
-	items := d.filter(func(it *item) bool { return it.inFlight() && it.Transaction.ID() == refused.ID() })
-	if slices.ContainsFunc(items, func(it *item) bool { return it.wasPending }) {
-		return nil
+// A transaction therefore stays if a node has ever been seen to hold it, or if one holds it now.
+func (d *driver) giveUpRefused(ctx context.Context, txs []*chain.Transaction, errs []error) error {
+	reasons := map[chain.Hash]error{}
+	for i, err := range errs {
+		if breaksOwnRule(err) {
+			reasons[txs[i].ID()] = err
+		}
 	}
-	isLost, err := d.client.IsLost(ctx, refused.ID())
-	if err != nil { // A later round submits the refused transaction again, and so comes back here.
-		d.delay = err
+	inFlight := d.filter((*item).inFlight)
+	for _, it := range inFlight {
+		if it.wasPending {
+			delete(reasons, it.Transaction.ID())
+		}
 	}
-	if !isLost {
-		return nil
+	lost := map[chain.Hash]bool{}
+	for id := range reasons {
+		isLost, err := d.client.IsLost(ctx, id)
+		if err != nil { // A later round submits the refused transactions again, and so comes back here.
+			d.delay = err
+			return nil
+		}
+		lost[id] = isLost
 	}
-	if err := d.box.Remove(map[chain.Hash]bool{refused.ID(): true}); err != nil {
+	if err := d.box.Remove(lost); err != nil {
 		return err
 	}
-	for _, it := range items {
-		d.refuse(it, why)
-		d.again = true
+	for _, it := range inFlight {
+		if id := it.Transaction.ID(); lost[id] {
+			d.refuse(it, reasons[id])
+			d.again = true
+		}
 	}
 	return nil
+}
+
+// behindGap returns the records of the outbox that follow a nonce which was given up, the latest for each nonce. They
+// have been reported as pending, and the key's next transaction may come days later, when the mempool has expired them.
+// So they keep their nonces whatever their age, and the node gets them again before their gap is filled.
+func (d *driver) behindGap() (txs []*chain.Transaction) {
+	if hasValidators(d.rules) {
+		return nil
+	}
+	unused := d.account.NextNonce
+	entries := d.box.Entries()
+	for i, e := range entries {
+		isLatest := i == len(entries)-1 || entries[i+1].Nonce != e.Nonce
+		if e.Nonce == unused {
+			unused++
+		} else if e.Nonce > unused && e.To == "" && isLatest {
+			txs = append(txs, e.Transaction)
+		}
+	}
+	return txs
 }
 
 // explainStranded notes why pending items wait, if they are behind a nonce that no item is going to use.

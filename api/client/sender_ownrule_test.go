@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -182,4 +183,27 @@ func TestResumedRecordsWaitBehindARefusedOne(t *testing.T) {
 	}
 	sendPastRule(t, n.sender(cfg), noWait, records("c")...)
 	n.want("c", "a", "b")
+}
+
+func TestRecordsBehindARefusedOneOutlastTheMempool(t *testing.T) {
+	dear := strings.Repeat("d", 1500) // Its fee would replace a waiting record.
+	for _, pause := range []time.Duration{11 * time.Minute, 24 * time.Hour} {
+		n := newTestNode(t, withOwnRule, func(cfg *node.Config) { cfg.MinFee = 1 })
+		cfg := client.SenderConfig{Dir: t.TempDir()}
+		posts := 0
+		n.api.HTTP.Transport = losing(func() bool { posts++; return posts == 1 })
+		sendPastRule(t, n.sender(cfg), noWait, records("bad", "a", "bad", "b")...)
+		for _, next := range [][]string{{"c"}, {"e", dear, "f"}} {
+			n.mine(1)
+			n.Ledger().Pool().Expire(time.Now().Add(pause))
+			batches, _ := filepath.Glob(filepath.Join(cfg.Dir, "*", "*.jsonl"))
+			for _, batch := range batches {
+				if err := os.Chtimes(batch, time.Time{}, time.Now().Add(-pause)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			sendPastRule(t, n.sender(cfg), noWait, records(next...)...)
+		}
+		n.want("c", "a", "e", "b", dear, "f")
+	}
 }

@@ -59,16 +59,17 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 			return errors.New("the node runs a release that cannot adopt rules: upgrade it and restart it first (lp2pnode help upgrading)")
 		}
 		report := show(c, printAdoption)
-		if err == nil && status.Ended != nil {
+		hasEnded := err == nil && status.Ended != nil
+		if hasEnded {
 			report = show(c, func(out *printer, a *client.Adoption) {
 				out.printf("The ledger has ended with block %d under rules %d, so it cannot adopt other rules.\n", status.Ended.Height, a.Rules)
 			})
 		}
 		switch {
-		case *check:
-			return report(node.Adoption(ctx, version))
 		case *withdraw:
 			return report(node.WithdrawAdoption(ctx, version))
+		case *check, hasEnded && c.canAsk(): // Nobody should be asked to sign in vain.
+			return report(node.Adoption(ctx, version))
 		}
 		return report(c.adopt(ctx, node, client.AdoptionRequest{Version: version, Quorum: *quorum}))
 	})
