@@ -128,7 +128,7 @@ func (d *driver) explainStranded(ctx context.Context) error {
 		return err
 	}
 	if s.Pending != nil && s.Detail != "" {
-		d.stranded = passing(CodeLeftOut, "an earlier transaction was refused or lost: %s", s.Detail)
+		d.stranded = passing(CodeLeftOut, "an earlier transaction was refused or lost: %s (with the same node and data directory, and a text that the chain's rules accept)", s.Detail)
 	}
 	return nil
 }

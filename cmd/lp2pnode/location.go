@@ -209,7 +209,7 @@ func (o *options) clientOfDirectory(ctx context.Context, address string) (*clien
 	status, err := api.Status(ctx)
 	stop()
 	if err == nil && status.Genesis != own.Genesis {
-		return nil, errNoNode(own.Dir)
+		return nil, fmt.Errorf("%w; the node at %s keeps another chain, %s", errNoNode(own.Dir), api.Redacted(), printable(status.ChainID))
 	}
 	return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
 }
