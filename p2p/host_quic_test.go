@@ -63,3 +63,29 @@ func TestRefusedTCPIsUsedIfItOpensDuringTheQUICDial(t *testing.T) {
 		}
 	}
 }
+
+// The first TCP connection stays silent, like a dial whose packets an outage has swallowed.
+func TestWaitingTCPDialGetsASecondChanceWhenQUICSucceeds(t *testing.T) {
+	silent, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	returning := hostWithOptions(t)
+	if err := returning.Network().Listen(ma.StringCast("/ip4/127.0.0.1/udp/0/quic-v1")); err != nil {
+		t.Fatal(err)
+	}
+	dialler := hostWithOptions(t, libp2p.ConnectionGater(onHandshake{call: sync.OnceFunc(func() {
+		if first, err := silent.Accept(); err == nil {
+			t.Cleanup(func() { _ = first.Close() })
+		}
+		_ = silent.Close()
+		_ = returning.Network().Listen(silent.Multiaddr()) // the transport shows a failure
+	})}))
+	to := peer.AddrInfo{ID: returning.ID(), Addrs: append(returning.Network().ListenAddresses(), silent.Multiaddr())}
+	if err := dialler.Connect(t.Context(), to); err != nil {
+		t.Fatal(err)
+	}
+	if got := dialler.Network().ConnsToPeer(to.ID)[0].RemoteMultiaddr(); !isDirectTCP(got) {
+		t.Errorf("want TCP, got a connection to %s", got)
+	}
+}
