@@ -101,7 +101,7 @@ func (l *finalityLog) reportAwaited(founders []string) {
 func (l *finalityLog) reportMissing(validators []health.Validator) {
 	var gone []problems.Subject
 	var reason string // of the first
-	slices.SortStableFunc(validators, func(a, b health.Validator) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(validators, func(a, b health.Validator) int { return problems.CompareNames(a.Name, b.Name) })
 	for _, v := range validators {
 		if v.Missing != "" && !l.missing[v.Address] {
 			gone = append(gone, problems.Subject{ID: string(v.Address), Name: v.Name})

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -63,11 +64,12 @@ func storeBytes(m *pebble.Metrics) uint64 {
 
 // Notes returns what an operator should plan for, although nothing is wrong yet.
 func (n *Node) Notes() []Check {
+	full := n.refusals.notes(time.Now())
 	if n.hasEnded() {
-		return nil
+		return checksOf(full)
 	}
 	disk := health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()})
-	return checksOf(append(disk, health.OwnHashLimit(n.ownHashLimit())...))
+	return checksOf(slices.Concat(disk, health.OwnHashLimit(n.ownHashLimit()), full))
 }
 
 // usageWatch has the last samples of the chain. It is safe for concurrent use.

@@ -1,7 +1,10 @@
 package problems
 
 import (
+	"cmp"
+	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,9 +13,17 @@ import (
 // EndlessGrace is the grace period of a peer that is meant to be absent, so that no warning names it.
 const EndlessGrace = time.Duration(math.MaxInt64)
 
+var digits = regexp.MustCompile(`[0-9]+`)
+
+// CompareNames orders names by the values of their numbers, so that desk-2 comes before desk-19.
+func CompareNames(a, b string) int {
+	pad := func(number string) string { return fmt.Sprintf("%020s", number) }
+	return cmp.Or(strings.Compare(digits.ReplaceAllStringFunc(a, pad), digits.ReplaceAllStringFunc(b, pad)), strings.Compare(a, b))
+}
+
 // Names lists those whom one problem concerns, in order and each once, as in "east, south and west".
 func Names(names []string) string {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = slices.Compact(slices.SortedFunc(slices.Values(names), CompareNames))
 	last := len(names) - 1
 	if last < 1 {
 		return strings.Join(names, "")

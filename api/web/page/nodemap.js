@@ -42,7 +42,7 @@ export function groupByTip(members, rows) {
     group.members.push(m);
   }
   for (const g of groups.values()) {
-    g.members.sort((a, b) => Number(b.me || false) - Number(a.me || false) || a.name.localeCompare(b.name));
+    g.members.sort((a, b) => Number(b.me || false) - Number(a.me || false) || a.name.localeCompare(b.name, "en", { numeric: true }));
   }
   return [...groups.values()].sort((a, b) => a.height - b.height || (a.place === "best" ? 1 : -1));
 }

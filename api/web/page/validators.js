@@ -26,7 +26,8 @@ export function nameOf(v) {
  * @param {ValidatorState[]} list
  */
 export function namesOf(list) {
-  const names = list.map(({ validator: v }) => (v.organisation || v.name ? "" : "validator ") + nameOf(v)).sort();
+  const names = list.map(({ validator: v }) => (v.organisation || v.name ? "" : "validator ") + nameOf(v))
+    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   const last = names.length > NAMED ? `${count(names.splice(NAMED - 1).length)} others` : names.pop() ?? "";
   return names.length === 0 ? last : `${names.join(", ")} and ${last}`;
 }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
@@ -72,4 +73,13 @@ func OwnHashLimit(limit float64) []Check {
 	}
 	detail := fmt.Sprintf("this node has limited itself to %.0f hashes a second, the rate of the other miners when it first mined", limit)
 	return []Check{{Name: "mining", Code: "hashrate_limited", Detail: detail, Fix: LiftHashLimit}}
+}
+
+// RaiseMaxPeers is the advice for a node that is full.
+const RaiseMaxPeers = "if more nodes should join through this one, restart it with a higher --max-peers, which also admits more from behind one router"
+
+// Full returns the note of a node whose limits have refused so many connections within a time.
+func Full(refused int, within time.Duration) Check {
+	detail := fmt.Sprintf("this node is full, and has refused %d connections in the last %s", refused, within.Round(time.Second))
+	return Check{Name: "peers", Code: "connections_refused", Detail: detail, Fix: RaiseMaxPeers}
 }
