@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
@@ -472,41 +471,6 @@ func TestConfiguredPeersAreOutsideTheDialLimit(t *testing.T) {
 		}
 		cancel()
 		workers.Wait()
-		_ = net.Close()
-		synctest.Wait()
-	})
-}
-
-// TestNodeWithEnoughPeersStillDialsOthers checks the dials that connect two parts of a LAN
-// again after a separation.
-func TestNodeWithEnoughPeersStillDialsOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		net, hosts := mesh(t, enoughPeers+4)
-		a, late := hosts[0], hosts[enoughPeers+1:]
-		for _, h := range hosts[1 : enoughPeers+1] {
-			if _, err := net.ConnectPeers(a.ID(), h.ID()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c, err := New(a, Config{Network: testNetwork{host: a}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		stop := runUntil(t, c)
-		time.Sleep(time.Second)
-		for _, h := range late {
-			c.events <- func(now time.Time) {
-				c.handleAnnouncement(peer.AddrInfo{ID: h.ID(), Addrs: h.Network().ListenAddresses()}, now)
-			}
-		}
-		for i := range late {
-			synctest.Wait()
-			if got := len(a.Network().Peers()); got != enoughPeers+i+1 {
-				t.Errorf("want %d peers after %d pauses, got %d", enoughPeers+i+1, i, got)
-			}
-			time.Sleep(extraPause)
-		}
-		stop()
 		_ = net.Close()
 		synctest.Wait()
 	})

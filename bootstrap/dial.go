@@ -21,8 +21,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
@@ -33,16 +33,13 @@ const (
 	maxBackends   = 8                // nodes behind a load balancer through which one try goes
 
 	firstWait   = 500 * time.Millisecond // after the first failure; doubles with each
-	shortWait   = 15 * time.Second       // longest wait for a wanted peer and for one of the LAN
+	shortWait   = 15 * time.Second       // longest wait for a wanted peer
 	longWait    = 5 * time.Minute        // longest wait for any other
 	stableAfter = 30 * time.Second       // a shorter connection counts as a failure
-	recent      = 24 * time.Hour         // a LAN peer seen since then is expected back soon
 
-	// A node with enoughPeers connections dials another peer only every extraPause.
-	// So a LAN of 500 nodes does not become a complete graph, but two parts of it that
-	// were separated find each other within minutes.
-	enoughPeers = 32
-	extraPause  = 10 * time.Second
+	// A successful dial counts towards maxOtherDials until its handshake, but for handshakeWait at most. On a LAN, a node
+	// could otherwise dial hundreds of peers before it notices that it has enough.
+	handshakeWait = 3 * time.Second
 )
 
 // attempts schedules the tries to reach a peer or an entry.
@@ -113,10 +110,8 @@ func (a *attempts) observe(connected bool, now time.Time, longest time.Duration)
 }
 
 // longestWait returns the limit of the wait between two tries to reach the peer.
-func (p *knownPeer) longestWait(now time.Time, hasEnoughPeers bool) time.Duration {
-	onLAN := slices.ContainsFunc(p.Addrs, manet.IsPrivateAddr)
-	isExpected := p.wantedAs() != "" || p.handshaked && onLAN && now.Sub(p.Seen) < recent
-	if p.required() || isExpected && !hasEnoughPeers {
+func (p *knownPeer) longestWait(hasEnoughPeers bool) time.Duration {
+	if p.isWanted(hasEnoughPeers) {
 		return shortWait
 	}
 	return longWait
@@ -158,13 +153,16 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 	next = earlier(next, c.findValidators(ctx, workers, now))
 	due, running, later := c.book.due(now)
 	next = earlier(next, later)
-	enough := len(due) > 0 && c.hasEnoughPeers() && len(c.outbound) >= maxOutbound
 	for _, p := range c.book.peers {
 		if p.running && p.required() {
 			running--
 		}
+		if until := p.connected.Add(handshakeWait); !p.required() && p.unanswered > 0 && now.Before(until) {
+			running++
+			next = earlier(next, until)
+		}
 	}
-	for _, p := range due {
+	for _, p := range c.chooseDials(due, now) {
 		switch {
 		case !p.required() && running >= maxOtherDials:
 			continue // handleDial calls again
@@ -173,12 +171,6 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 			continue
 		case p.required():
 			c.reportClosing(p, now)
-		case enough && now.Before(c.extraAfter):
-			next = earlier(next, c.extraAfter)
-			continue
-		case enough:
-			c.extraAfter = now.Add(extraPause)
-			running++
 		default:
 			running++
 		}
@@ -250,8 +242,10 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		c.skipRefused(p, now)
 		return
 	}
-	longest := p.longestWait(now, c.hasEnoughPeers())
-	p.problem, p.fix = Reason(err), ""
+	c.extra.noteFailure(p.ID, now)
+	hasEnoughPeers := c.hasEnoughPeers()
+	longest := p.longestWait(hasEnoughPeers)
+	p.problem, p.fix = Reason(err), particularFix(err)
 	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
 		longest = shortWait
 		p.fix = signerFix
@@ -278,15 +272,24 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		}
 	}
 	isBlocked := p.wantedAs() == SourceMDNS && !p.handshaked && p.failures > manyFailures
-	if isBlocked && p.fix != signerFix && now.Sub(c.announcedReported) >= repeatReport {
+	needsWarning := isBlocked && p.fix != signerFix && !hasEnoughPeers
+	if needsWarning && now.Sub(c.announcedReported) >= repeatReport {
 		c.announcedReported = now // Anybody can announce peers, so one warning stands for all.
-		c.log.Warn("a peer on the LAN announces itself but cannot be reached, trying again", "peer", p.ID, "error", p.problem, "fix", announcedFix)
+		c.log.Warn("a peer on the LAN announces itself but cannot be reached, trying again", "peer", p.ID, "error", p.problem, "fix", cmp.Or(particularFix(err), announcedFix))
 	}
 	if !named && !p.validator {
 		for _, other := range others {
 			c.replacePeer(p, other, now)
 		}
 	}
+}
+
+// particularFix returns the advice for a failed dial if the peer may be full, and otherwise "".
+func particularFix(err error) string {
+	if problems.IsClosedEarly(err) {
+		return problems.MayBeFull
+	}
+	return ""
 }
 
 // lacksRoute reports whether this machine has no route to any TCP address of a failed dial.
@@ -409,6 +412,9 @@ func Reason(err error) string {
 		text := oneLine(cause)
 		if failure, ok := errors.AsType[net.Error](e.Cause); ok && failure.Timeout() {
 			text = "no answer in time"
+		}
+		if problems.IsClosedEarly(e.Cause) {
+			text = "the connection was closed before the handshake, so that node may be full"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.
 		if _, dates, expired := strings.Cut(text, "certificate has expired or is not yet valid"); expired {

@@ -1,8 +1,11 @@
 package bootstrap
 
 import (
+	"net"
 	"testing"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 func TestWaitDoublesUpToLimit(t *testing.T) {
@@ -33,7 +36,7 @@ func TestWaitDoublesUpToLimit(t *testing.T) {
 	}
 }
 
-func TestLANPeersAreDialledEveryFifteenSeconds(t *testing.T) {
+func TestOnlyWantedPeersAreDialledEveryFifteenSeconds(t *testing.T) {
 	now := time.Unix(1_793_491_200, 0)
 	lan, public := someAddrs(1), addrs("/ip4/203.0.113.7/tcp/9470")
 	for _, row := range []struct {
@@ -43,13 +46,15 @@ func TestLANPeersAreDialledEveryFifteenSeconds(t *testing.T) {
 		want           time.Duration
 	}{
 		{"configured", knownPeer{Addrs: public, configured: true}, true, shortWait},
-		{"seen today", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-time.Hour)}, false, shortWait},
+		{"seen today", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-time.Hour)}, false, longWait},
+		{"announced", knownPeer{Addrs: lan, announced: now}, false, shortWait},
+		{"announced in a hall", knownPeer{Addrs: lan, announced: now}, true, longWait},
 		{"seen last week", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-7 * 24 * time.Hour)}, false, longWait},
 		{"with enough others", knownPeer{Addrs: lan, handshaked: true, Seen: now}, true, longWait},
 		{"announced and never connected", knownPeer{Addrs: lan, Seen: now}, false, longWait},
 		{"elsewhere", knownPeer{Addrs: public, handshaked: true, Seen: now}, false, longWait},
 	} {
-		if got := row.peer.longestWait(now, row.hasEnoughPeers); got != row.want {
+		if got := row.peer.longestWait(row.hasEnoughPeers); got != row.want {
 			t.Errorf("%s: want %s, got %s", row.name, row.want, got)
 		}
 	}
@@ -64,6 +69,27 @@ func TestShortConnectionCountsAsAFailure(t *testing.T) {
 		a.observe(false, now.Add(held), shortWait)
 		if a.failures != failures || !a.idle() {
 			t.Errorf("held for %s: want %d failures, got %+v", held, failures, a)
+		}
+	}
+}
+
+func TestNodeWhoseConnectionsAreClosedIsToldThatThePeerMayBeFull(t *testing.T) {
+	full, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer full.Close()
+	go func() {
+		for conn, err := full.Accept(); err == nil; conn, err = full.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	_, port, _ := net.SplitHostPort(full.Addr().String())
+	for _, id := range []string{"", "/p2p/" + randomPeerID().String()} {
+		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, "/ip4/127.0.0.1/tcp/"+port+id)})
+		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
+		if m := r.Missing()[0]; m.Fix != problems.MayBeFull || !r.log.has("WARN", "may be full", "--max-peers") {
+			t.Errorf("got %+v", m)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,6 +32,7 @@ type entryAddr struct {
 	addr    ma.Multiaddr
 	id      peer.ID // the peer that was last found there, or ""
 	problem string  // why nobody answered at the last lookup, or ""
+	fix     string  // what to do about problem, if that is something particular
 }
 
 // idAt returns the peer that was last found at an address, or "".
@@ -174,7 +176,7 @@ func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error
 		addrs = append(addrs, entryAddr{addr: info.Addrs[0], id: info.ID})
 	}
 	for _, failed := range unanswered {
-		addrs = append(addrs, entryAddr{addr: failed.addr, id: e.idAt(failed.addr), problem: Reason(failed.err)})
+		addrs = append(addrs, entryAddr{addr: failed.addr, id: e.idAt(failed.addr), problem: Reason(failed.err), fix: particularFix(failed.err)})
 	}
 	c.setAddrs(e, addrs)
 	for _, info := range found {
@@ -186,7 +188,7 @@ func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error
 		}
 	}
 	if silent := c.silentAddrs(e); len(silent) > 0 {
-		c.report(e, failure{unreached, silent[0].problem, unreachableFix}, now)
+		c.report(e, failure{unreached, silent[0].problem, cmp.Or(silent[0].fix, unreachableFix)}, now)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// A node wants the peers of its bootstrap entries, the other validators if it is one, and the peers
+// A node wants the peers of its bootstrap entries, the other validators if it is one, and, until it has enough, the peers
 // that mDNS announces. While it has few peers, it also wants the ones that it has seen last. It dials a
 // wanted peer every shortWait for as long as that peer is missing, and tells its user why that fails.
 
@@ -73,6 +73,11 @@ func (p *knownPeer) wantedAs() string {
 	return ""
 }
 
+// isWanted reports whether the node wants a peer now.
+func (p *knownPeer) isWanted(hasEnoughPeers bool) bool {
+	return p.required() || p.wantedAs() != "" && !hasEnoughPeers
+}
+
 // required reports whether the user or the chain names a peer. Strangers cannot add such peers, so
 // the limits for strangers do not apply to them.
 func (p *knownPeer) required() bool { return p.configured || p.validator }
@@ -100,8 +105,9 @@ func (c *Connector) updateWanted(connected int, now time.Time) {
 	for _, p := range absent[:min(len(absent), maxOutbound)] {
 		p.missed = true
 	}
+	hasEnoughPeers := c.hasEnoughPeers()
 	for _, p := range c.book.peers {
-		if p.wantedAs() != "" && p.due.Sub(now) > shortWait && connected < enoughPeers {
+		if p.isWanted(hasEnoughPeers) && p.due.Sub(now) > shortWait {
 			p.due = now // It was not wanted when its wait began.
 		}
 	}
@@ -118,11 +124,13 @@ func (c *Connector) publishMissing() {
 		}
 		for _, a := range c.silentAddrs(e) {
 			m.Addr, m.Error = a.addr, a.problem
+			m.Fix = cmp.Or(a.fix, unreachableFix)
 			list = append(list, m)
 		}
 	}
+	hasEnoughPeers := c.hasEnoughPeers()
 	for _, p := range c.book.peers {
-		if p.wantedAs() == "" || !p.isAbsent() {
+		if !p.isWanted(hasEnoughPeers) || !p.isAbsent() {
 			continue
 		}
 		if m := c.describeMissing(p); m.Error != "" {

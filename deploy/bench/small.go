@@ -4,6 +4,10 @@ package main
 func smallMachines() []suite {
 	const idle, traffic, backup = "BenchmarkIdleTraffic", "BenchmarkRecordTraffic", "BenchmarkFullBackup"
 	return []suite{
+		lan(),
+		{"./deploy/system", "BenchmarkAbsentPeer", "1x", []row{
+			{what: "traffic of the dials to an absent bootstrap peer, kB a minute", run: "BenchmarkAbsentPeer", result: "kB-a-minute", noGoal: true, needs: "Linux, and root"},
+		}},
 		{"./deploy/system", idle, "1x", []row{
 			{what: "traffic of an idle validator with 3 peers, against CometBFT, MB a day", run: idle, result: "MB-a-day", reference: "comet-MB-a-day", max: 23, needs: "Linux, and ss"},
 		}},
@@ -17,4 +21,19 @@ func smallMachines() []suite {
 			{what: "full backup of 300,000 records: processor time, against 0899b08, s", run: backup, result: "cpu-s", reference: "release-cpu-s", ratio: "of-release", max: 0.45, needs: "Linux, and a clone with the full history"},
 		}},
 	}
+}
+
+// lan returns the benchmark of what a node costs on LANs of several sizes.
+func lan() suite {
+	const needs = "Linux, and root"
+	s := suite{"./deploy/system", "BenchmarkLAN", "1x", nil}
+	for _, size := range []string{"10", "30", "60"} {
+		run := "BenchmarkLAN/" + size + "-nodes"
+		s.rows = append(s.rows,
+			row{what: "peers of a node among " + size + " on a LAN", run: run, result: "peers", max: 40, needs: needs},
+			row{what: "the same: traffic, kB a minute", run: run, result: "kB-a-minute", noGoal: true, needs: needs},
+			row{what: "the same: memory without the program's file, MiB", run: run, result: "anonymous-MB", noGoal: true, needs: needs},
+		)
+	}
+	return s
 }
