@@ -22,7 +22,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
@@ -286,8 +286,8 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 
 // particularFix returns the advice for a failed dial if the peer may be full, and otherwise "".
 func particularFix(err error) string {
-	if problems.IsClosedEarly(err) {
-		return problems.MayBeFull
+	if peerstream.IsClosedEarly(err) {
+		return peerstream.MayBeFull
 	}
 	return ""
 }
@@ -413,7 +413,7 @@ func Reason(err error) string {
 		if failure, ok := errors.AsType[net.Error](e.Cause); ok && failure.Timeout() {
 			text = "no answer in time"
 		}
-		if problems.IsClosedEarly(e.Cause) {
+		if peerstream.IsClosedEarly(e.Cause) {
 			text = "the connection was closed before the handshake, so that node may be full"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.

@@ -21,7 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
-	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -162,8 +162,8 @@ func dialFixOn(system string, err error) string {
 	switch {
 	case errors.As(err, new(*net.DNSError)):
 		return "check the spelling, or use the IP address"
-	case problems.IsClosedEarly(err):
-		return problems.MayBeFull
+	case peerstream.IsClosedEarly(err):
+		return peerstream.MayBeFull
 	case client.Refused(err):
 		return "start the node there, and compare the port with the addresses that lp2pnode status shows there"
 	case system == "darwin" && errors.Is(err, syscall.EHOSTUNREACH):

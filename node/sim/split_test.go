@@ -28,8 +28,8 @@ func TestHalvesMeetAgainWithoutTheirBootstrapNode(t *testing.T) {
 			halves[i%2] = append(halves[i%2], i)
 		}
 		s.Partition(halves[:]...)
-		for i, miner := range []int{1, 2, 2} {
-			s.Mine(s.Nodes[miner], uint64(i))
+		for _, miner := range []int{1, 2, 2} {
+			s.Mine(s.Nodes[miner], 1)
 		}
 		time.Sleep(3 * time.Minute)
 		if tips := len(s.Tips()); tips != 2 {
