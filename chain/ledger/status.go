@@ -75,6 +75,9 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 	case mempool.RemovedReplaced:
 		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce; to have both, send this one again with the next nonce"}, nil
 	case mempool.RemovedExpired:
+		if p.ledger.rules.Params.Validators == nil {
+			again += ", unless it is a record that waited behind a missing nonce, which its outbox submits again"
+		}
 		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; " + again}, nil
 	case mempool.RemovedEvicted:
 		return TxStatus{State: TxExpired, Detail: "the mempool was full; " + again}, nil
