@@ -153,6 +153,8 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 	next = earlier(next, c.findValidators(ctx, workers, now))
 	due, running, later := c.book.due(now)
 	next = earlier(next, later)
+	due, later = c.round.spread(due, now)
+	next = earlier(next, later)
 	for _, p := range c.book.peers {
 		if p.running && p.required() {
 			running--

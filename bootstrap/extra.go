@@ -91,6 +91,9 @@ func (c *Connector) replaceExtra(handshaked []peer.ID) {
 		e.current = ""
 	}
 	if !slices.Contains(handshaked, e.next) {
+		if p := c.book.peers[e.next]; p == nil || p.idle() { // It has closed the connection, or was never dialled.
+			e.next = ""
+		}
 		return
 	}
 	if e.current != "" && !c.isNeeded(e.current) {

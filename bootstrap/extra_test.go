@@ -86,19 +86,23 @@ func (l *laptop) inspect(f func(c *Connector, now time.Time)) {
 	<-done
 }
 
-// announce lets each connector hear the laptops to which it has a link, in an order of its own.
+// announce lets each connector hear the laptops to which it has a link. As with multicast, all hear them in the same
+// order, within a tenth of a second.
 func (h *hall) announce() {
-	for _, l := range h.laptops {
-		if l.connector == nil {
-			continue
-		}
-		l.inspect(func(c *Connector, now time.Time) {
-			for _, i := range rand.Perm(len(h.laptops)) {
-				if other := h.laptops[i]; other != l && len(h.net.LinksBetweenPeers(l.ID(), other.ID())) > 0 {
-					c.handleAnnouncement(peer.AddrInfo{ID: other.ID(), Addrs: other.Network().ListenAddresses()}, now)
-				}
+	for some := range slices.Chunk(rand.Perm(len(h.laptops)), len(h.laptops)/5+1) {
+		for _, l := range h.laptops {
+			if l.connector == nil {
+				break
 			}
-		})
+			l.inspect(func(c *Connector, now time.Time) {
+				for _, i := range some {
+					if other := h.laptops[i]; other != l && len(h.net.LinksBetweenPeers(l.ID(), other.ID())) > 0 {
+						c.handleAnnouncement(peer.AddrInfo{ID: other.ID(), Addrs: other.Network().ListenAddresses()}, now)
+					}
+				}
+			})
+		}
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 
@@ -128,12 +132,15 @@ func (h *hall) split(at int) {
 func (h *hall) join(at int) { h.across(at, func(a, b peer.ID) { _, _ = h.net.LinkPeers(a, b) }) }
 
 func TestHundredNodesSettleAndOutliveASplit(t *testing.T) {
-	tier.Need(t, tier.Simulation)
+	tier.Need(t, tier.Slow)
 	inHall(t, 100, 100, func(t *testing.T, h *hall) {
 		h.run(10 * time.Minute)
 		total := 0
 		for _, l := range h.laptops {
 			total += len(l.peers())
+			if len(l.peers()) > 50 {
+				t.Errorf("a node has become a hub with %d peers", len(l.peers()))
+			}
 		}
 		t.Logf("a node has %d peers on average", total/100)
 		if total > 50*100 || h.warnings.String() != "" {
@@ -197,7 +204,7 @@ func TestOnlyPresentPeersCountTowardsAHall(t *testing.T) {
 					c.book.recordHandshake(peerInfo{id: absent.ID(), addrs: absent.Network().ListenAddresses()}, now)
 				}
 			})
-			h.run(2 * time.Second)
+			h.run(12 * time.Second)
 			if got := len(l.peers()); (got == present-1) != isComplete || got < maxOutbound {
 				t.Errorf("one of %d nodes has %d peers", present, got)
 			}
