@@ -15,7 +15,7 @@ func (h *handlers) addStore(s *client.Status) {
 	u := h.node.Usage()
 	s.PaceMS = uint64(u.Pace.Milliseconds())
 	s.Notes = problemsOf(h.node.Notes())
-	s.Store = &client.StoreUsage{Bytes: u.StoreBytes, GrowthPerDay: u.GrowthPerDay}
+	s.Store = &client.StoreUsage{Bytes: u.StoreBytes, GrowthPerDay: u.GrowthPerDay, GrowthUnknown: u.GrowthUnknown}
 	if !math.IsInf(u.DaysLeft, 1) {
 		days := uint64(min(u.DaysLeft, canonical.MaxInteger))
 		s.Store.DaysLeft = &days

@@ -23,6 +23,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
@@ -289,7 +290,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 // particularFix returns the advice for a failed dial if the peer may be full, and otherwise "".
 func particularFix(err error) string {
 	if peerstream.IsClosedEarly(err) {
-		return peerstream.MayBeFull
+		return problems.MayBeFull
 	}
 	return ""
 }
@@ -309,7 +310,7 @@ func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.Add
 		case e.idAt(at) == "" && !needsName(e.Addr):
 		case other.ID == c.host.ID():
 			p.problem = fmt.Sprintf("%s leads to this node itself", at)
-			p.fix = "use an address at which other machines reach that peer; lp2pnode status lists them there"
+			p.fix = "use an address at which other machines reach that peer; lp2pnode status shows one there"
 		default:
 			p.problem = fmt.Sprintf("another peer answers at %s", at)
 			p.fix = fmt.Sprintf("check who runs the node there; to accept it, write %s/p2p/%s", at, other.ID)

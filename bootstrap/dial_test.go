@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 func TestWaitDoublesUpToLimit(t *testing.T) {
@@ -88,7 +88,7 @@ func TestNodeWhoseConnectionsAreClosedIsToldThatThePeerMayBeFull(t *testing.T) {
 	for _, id := range []string{"", "/p2p/" + randomPeerID().String()} {
 		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, "/ip4/127.0.0.1/tcp/"+port+id)})
 		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
-		if m := r.Missing()[0]; m.Fix != peerstream.MayBeFull || !r.log.has("WARN", "may be full", "--max-peers") {
+		if m := r.Missing()[0]; m.Fix != problems.MayBeFull || !r.log.has("WARN", "may be full", "--max-peers") {
 			t.Errorf("got %+v", m)
 		}
 	}

@@ -288,6 +288,7 @@ type relayedConn struct {
 
 func (h relayedHost) Network() network.Network { return relayedNetwork{h.Host.Network(), h.relay} }
 func (n relayedNetwork) Conns() []network.Conn { return []network.Conn{relayedConn{relay: n.relay}} }
+
 func (c relayedConn) RemoteMultiaddr() ma.Multiaddr {
 	return ma.StringCast("/ip4/10.0.0.2/tcp/9470/p2p/" + c.relay.String() + "/p2p-circuit")
 }

@@ -16,6 +16,8 @@ type connectorWires struct {
 	// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants of
 	// package peerwiring. It may be called at any time, and does not block.
 	DialSource func(peer.ID) string
+	// WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
+	WasAnnounced func(peer.ID) bool
 }
 
 type connectorWired = wiring.Wires[connectorWires]

@@ -140,7 +140,11 @@ func (g *gossip) addLoop(ctx context.Context) {
 		}
 		var blocks []*chain.Block
 		blocks, next = g.withOtherHalf(ctx, b.Block)
-		if err := g.addBlock(gossipSource(b.from), blocks...); errors.Is(err, chain.ErrUnknownParent) {
+		added, err := g.addBlocks(gossipSource(b.from), blocks...)
+		for range blocks[added:] {
+			g.countDroppedBlock(ruleOf(err), true)
+		}
+		if errors.Is(err, chain.ErrUnknownParent) {
 			g.n.refreshStatus(b.from, b.Height) // the parent found the queue full
 		}
 	}
@@ -161,16 +165,22 @@ func (g *gossip) nextRelayed(ctx context.Context) checkedBlock {
 	}
 }
 
-// addBlock adds a block that was checked, or the two of a pair. No peer is to blame if that fails.
-func (g *gossip) addBlock(src chain.Source, blocks ...*chain.Block) error {
-	err := g.n.safely(func() error {
-		_, err := g.n.ledger.AddBlocks(src, blocks...)
+// addBlock adds a block that was checked. No peer is to blame if that fails.
+func (g *gossip) addBlock(src chain.Source, b *chain.Block) error {
+	_, err := g.addBlocks(src, b)
+	return err
+}
+
+// addBlocks is addBlock for one block or the two of a pair. It returns how many of them are stored.
+func (g *gossip) addBlocks(src chain.Source, blocks ...*chain.Block) (added int, _ error) {
+	err := g.n.safely(func() (err error) {
+		added, err = g.n.ledger.AddBlocks(src, blocks...)
 		return err
 	})
 	if ruleOf(err) == ruleInternal && !errors.Is(err, errPanic) {
 		g.n.log.Error("cannot add a block", "height", blocks[0].Height, "hash", blocks[0].Hash, "error", err)
 	}
-	return err
+	return added, err
 }
 
 // publishLoop adds and publishes blocks that came too early when they are due, and

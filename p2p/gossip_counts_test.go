@@ -1,12 +1,16 @@
 package p2p
 
 import (
+	"bytes"
+	"cmp"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 func TestTopicBlocksKeepsItsOutcomesAndItsLastRejection(t *testing.T) {
@@ -48,4 +52,93 @@ func TestTopicBlocksKeepsItsOutcomesAndItsLastRejection(t *testing.T) {
 			t.Errorf("after the sender has left: got %+v", last)
 		}
 	})
+}
+
+// failingLedger fails each block at one of the three steps of its way.
+type failingLedger struct {
+	*memory
+	header, check, add error
+}
+
+func (l failingLedger) CheckHeader(h *chain.Header) error {
+	return cmp.Or(l.header, l.memory.CheckHeader(h))
+}
+
+func (l failingLedger) CheckBlock(src chain.Source, b *chain.Block) error {
+	return cmp.Or(l.check, l.memory.CheckBlock(src, b))
+}
+
+func (l failingLedger) AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error) {
+	if l.add != nil {
+		return 0, l.add
+	}
+	return l.memory.AddBlocks(src, blocks...)
+}
+
+func TestEachBlockOfTheTopicIsInOneCount(t *testing.T) {
+	replacing := func(old, new string) func(*chain.Block) []byte {
+		return func(b *chain.Block) []byte { return bytes.Replace(b.Raw(), []byte(old), []byte(new), 1) }
+	}
+	for name, row := range map[string]struct {
+		ledger       failingLedger
+		message      func(*chain.Block) []byte // nil is the whole block
+		transactions int
+		isOverRate   bool
+		want         string
+	}{
+		"valid":                          {want: "accepted"},
+		"relayed in another form":        {message: (*chain.Block).Compact, want: "accepted"},
+		"known":                          {ledger: failingLedger{header: chain.ErrKnown}},
+		"discarded before the validator": {isOverRate: true},
+		"malformed":                      {message: replacing("{", "{ "), want: "rejected form"},
+		"forged":                         {message: replacing("good", "evil"), want: "rejected hash"},
+		"wrong difficulty":               {ledger: failingLedger{header: chain.Invalid(chain.RuleDifficulty, 2, 1)}, want: "rejected difficulty"},
+		"a program's rule":               {ledger: failingLedger{check: chain.Invalid("own", 2, 1)}, want: "rejected own"},
+		"later version":                  {message: replacing(`"version":1`, `"version":2`), want: "dropped version"},
+		"orphan":                         {ledger: failingLedger{header: chain.ErrUnknownParent}, want: "dropped unknown parent"},
+		"withheld transactions":          {message: (*chain.Block).Compact, transactions: 3, want: "dropped missing transactions"},
+		"ahead of the clock":             {ledger: failingLedger{check: chain.ErrFuture}, want: "dropped future"},
+		"stale":                          {ledger: failingLedger{check: chain.ErrPolicy}, want: "dropped policy"},
+		"overspending":                   {ledger: failingLedger{add: chain.InvalidState(chain.RuleBalance, 2, 1)}, want: "dropped balance"},
+		"parent not stored":              {ledger: failingLedger{add: chain.ErrUnknownParent}, want: "dropped unknown parent"},
+		"full disk":                      {ledger: failingLedger{add: chain.ErrWritesPaused}, want: "dropped writes paused"},
+		"broken store":                   {ledger: failingLedger{add: io.ErrUnexpectedEOF}, want: "dropped internal error"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				rules := testRules(t, "one")
+				row.ledger.memory = newMemory(rules)
+				a, b := start(t, newMemory(rules), nil), start(t, row.ledger.memory, row.ledger)
+				a.dial(t, b)
+				awaitMesh(t, a, b)
+				if row.isOverRate {
+					b.reputation.Limits(a.host.ID()).Blocks.SetBurst(0)
+				}
+				block := child(a.memory.Tip(), "good", records(rules, row.transactions)...)
+				message := block.Raw()
+				if row.message != nil {
+					message = row.message(block)
+				}
+				if err := a.gossip.blocks.Publish(t.Context(), message); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(30 * time.Second)
+
+				counts := b.gossip.blockCounts()
+				got := strings.Repeat("accepted", int(counts.Accept-counts.DroppedAfterRelay))
+				for range counts.Reject {
+					got += "rejected " + counts.LastRejection.Rule
+				}
+				for range counts.Dropped {
+					got += "dropped " + counts.LastDrop.Reason
+				}
+				if got != row.want || len(b.MessageCounts()) == 0 {
+					t.Errorf("want %q, got %q from %v", row.want, got, b.MessageCounts())
+				}
+				if isBlamed := b.eventOf(a, reputation.EventPenalized).Times > 0; isBlamed != (counts.Reject > 0) {
+					t.Errorf("the peer has the events %+v", b.peer(a).Events)
+				}
+			})
+		})
+	}
 }

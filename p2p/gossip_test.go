@@ -362,6 +362,9 @@ func TestBlocksDroppedByBusyLedgerAreFetchedAtOnce(t *testing.T) {
 		}
 		release()
 		awaitTip(t, b, last.Hash)
+		if got := b.gossip.blockCounts(); got.DroppedAfterRelay == 0 || got.LastDrop.Reason != "queue full" {
+			t.Errorf("want the blocks counted as dropped, got %+v", got)
+		}
 	})
 }
 

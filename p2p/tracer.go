@@ -89,6 +89,7 @@ func (t tracer) ValidateMessage(m *pubsub.Message) { t.g.topics[m.GetTopic()].va
 // many others waiting for the ledger. The status wakes sync, which fetches the block.
 func (t tracer) UndeliverableMessage(m *pubsub.Message) {
 	if b, ok := m.ValidatorData.(*checkedBlock); ok {
+		t.g.countDroppedBlock("queue full", true)
 		t.g.n.refreshStatus(b.from, b.Height)
 	}
 }

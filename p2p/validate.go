@@ -98,6 +98,9 @@ func (g *gossip) recordResult(name string, from peer.ID, err error) pubsub.Valid
 		return pubsub.ValidationReject
 	}
 	g.count(name, "ignore", rule, 1)
+	if name == topicBlocks {
+		g.countDroppedBlock(rule, false)
+	}
 	return pubsub.ValidationIgnore
 }
 
@@ -119,6 +122,7 @@ func breaksRule(err error) bool {
 const (
 	ruleNoStatus = "no status" // the sender has not sent its status yet
 	ruleRate     = "rate"      // the sender exceeds its limit
+	ruleKnown    = "known"
 	ruleInternal = "internal error"
 )
 
@@ -146,7 +150,7 @@ func ruleOf(err error) string {
 		{chain.ErrFuture, "future"},
 		{errNonceGap, "nonce gap"},
 		{errNotRebuilt, "missing transactions"},
-		{chain.ErrKnown, "known"},
+		{chain.ErrKnown, ruleKnown},
 		{chain.ErrPolicy, "policy"},
 		{chain.ErrWritesPaused, "writes paused"},
 		{chain.ErrInvalidState, "invalid state"},

@@ -7,10 +7,6 @@ import (
 	"syscall"
 )
 
-// MayBeFull is the advice for a dial whose error satisfies IsClosedEarly.
-const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise its --max-peers, or give another node with --bootstrap; " +
-	"otherwise check that the address leads to the p2p port of a running node"
-
 // IsClosedEarly reports whether the error of a dial says that the other side has accepted the connection and then closed
 // it, as a node does at its connection limits.
 func IsClosedEarly(err error) bool {

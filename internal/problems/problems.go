@@ -40,3 +40,7 @@ const RemovedFix = "stop this node if its organisation has left, because the mem
 func RemovedDetail(organisation string) string {
 	return "this node's organisation " + organisation + " was removed by the validators"
 }
+
+// MayBeFull is the advice for a dial whose connection is closed before the handshake.
+const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise its --max-peers, or give another node with --bootstrap; " +
+	"otherwise check that the address leads to the p2p port of a running node"

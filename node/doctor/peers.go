@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -163,7 +164,7 @@ func dialFixOn(system string, err error) string {
 	case errors.As(err, new(*net.DNSError)):
 		return "check the spelling, or use the IP address"
 	case peerstream.IsClosedEarly(err):
-		return peerstream.MayBeFull
+		return problems.MayBeFull
 	case client.Refused(err):
 		return "start the node there, and compare the port with the addresses that lp2pnode status shows there"
 	case system == "darwin" && errors.Is(err, syscall.EHOSTUNREACH):

@@ -19,6 +19,20 @@ const ProbeAgent = "lp2pnode-ephemeral/probe"
 type TopicCounts struct {
 	Accept, Reject uint64
 	LastRejection  *Rejection // nil if Reject is 0
+	Drops
+}
+
+// Drops counts the blocks of the topic that were not stored, although no peer is to blame.
+type Drops struct {
+	Dropped           uint64
+	DroppedAfterRelay uint64 // these also count in Dropped and in TopicCounts.Accept
+	LastDrop          *Drop  // nil if Dropped is 0
+}
+
+// Drop describes a block that was dropped.
+type Drop struct {
+	Reason string
+	At     time.Time
 }
 
 // Rejection describes a gossip message that was rejected.

@@ -108,6 +108,9 @@ func Measure(ctx context.Context, c Chain, rules *chain.Rules, signers float64, 
 	return s, nil
 }
 
+// IsTooShort reports whether the sample is empty, or the chain is too young for a forecast.
+func (s Sample) IsTooShort() bool { return s.Reads == 0 || s.Age == minPeriod }
+
 // blockBytes returns what a block takes without its transactions. The store keeps a certificate for each block that has any.
 func blockBytes(p *chain.Params, h *chain.Header, signers float64) float64 {
 	switch {
