@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -57,6 +59,9 @@ func (r Result) about(subject string) Result {
 // rank returns the place of a result among the causes that can explain absent peers or votes, where an earlier one
 // explains a later one. All other results share the last place.
 func (r Result) rank() int {
+	if r.isOwnLink {
+		return -1
+	}
 	deeper := append(condition.Causes()[:condition.NoPeers], condition.ValidatorClocks, condition.UnknownRecovery)
 	for place, cause := range deeper {
 		if r.isFor(cause) {
@@ -83,6 +88,9 @@ func (c *checker) byCause(results []Result) []Result {
 		a.line.Note = a.line.OK
 		causes = append(causes, a.line)
 		others = slices.DeleteFunc(others, a.covers)
+		if a.line.isOwnLink { // It explains all that the search of the LAN has to say.
+			others = slices.DeleteFunc(others, func(r Result) bool { return r.Check == "lan" && r.OK })
+		}
 	}
 	if isExplained && len(effects) > 0 {
 		causes = append(causes, c.consequence(effects))
@@ -127,7 +135,12 @@ func (c *checker) consequence(effects []Result) Result {
 
 // unreachedPeers groups the peers that the node fails to reach.
 func (c *checker) unreachedPeers() (groups []absence) {
-	for left := slices.Clone(c.missingPeers()); len(left) > 0; {
+	left := slices.Clone(c.missingPeers())
+	if remote := filter(left, isRemote); len(c.deadLinks) > 0 && len(remote) > 0 {
+		groups = append(groups, c.describeLostLink(remote))
+		left = slices.DeleteFunc(left, isRemote)
+	}
+	for len(left) > 0 {
 		first := left[0]
 		isAlike := func(m client.MissingPeer) bool { return c.haveSameCause(first, m) }
 		groups = append(groups, c.describeUnreached(filter(left, isAlike)))
@@ -136,25 +149,44 @@ func (c *checker) unreachedPeers() (groups []absence) {
 	return groups
 }
 
-// haveSameCause reports whether the user has to do the same about two peers. An error names the addresses that were
-// tried, so it may differ if the peers have names that stand for those.
+// haveSameCause reports whether the user has to do the same about two peers. Their errors may differ, unless the user
+// has given the address of a peer that has no name, and so may have mistyped it.
 func (c *checker) haveSameCause(a, b client.MissingPeer) bool {
-	haveNames := c.nameOf(a.ID) != "" && c.nameOf(b.ID) != ""
-	return a.Fix == b.Fix && (a.Error == b.Error || haveNames)
+	isKnown := func(m client.MissingPeer) bool { return m.Entry == "" || c.nameOf(m.ID) != "" }
+	areAlike := problems.Brief(a.Error) == problems.Brief(b.Error) || isKnown(a) && isKnown(b)
+	return areAlike && generalFix(a) == generalFix(b)
+}
+
+// generalFix returns the advice for a peer with a placeholder for its id.
+func generalFix(m client.MissingPeer) string {
+	if m.ID == "" {
+		return m.Fix
+	}
+	return strings.ReplaceAll(m.Fix, m.ID, "PEER")
 }
 
 func (c *checker) describeUnreached(peers []client.MissingPeer) absence {
 	first := peers[0]
-	a := absence{line: Result{Check: "peers", Found: first.String(), Fix: first.Fix}}
-	var names []string
-	for _, m := range peers {
-		names = append(names, cmp.Or(c.nameOf(m.ID), m.Entry, m.Address, m.ID))
-		a.subjects = append(a.subjects, m.ID, m.Entry)
+	subjects, names := c.identifyMissing(peers)
+	a := absence{line: Result{Check: "peers", Found: first.String(), Fix: first.Fix}, subjects: subjects}
+	if first.Entry == "" { // Otherwise the user has to check the address.
+		first.Error = problems.Brief(first.Error)
 	}
 	if len(peers) > 1 || c.nameOf(first.ID) != "" {
 		a.line.Found = describe(names, "not connected", first.Error)
 	}
+	if slices.ContainsFunc(peers, func(m client.MissingPeer) bool { return m.Fix != first.Fix }) {
+		a.line.Fix = generalFix(first)
+	}
 	return a
+}
+
+func (c *checker) identifyMissing(peers []client.MissingPeer) (subjects, names []string) {
+	for _, m := range peers {
+		subjects = append(subjects, m.ID, m.Entry)
+		names = append(names, cmp.Or(c.nameOf(m.ID), m.Entry, abbrev.Shorten(m.ID), m.Address))
+	}
+	return subjects, names
 }
 
 // silentValidators groups the missing validators that unreachedPeers does not account for.
@@ -216,19 +248,24 @@ func (c *checker) isValidator(id string) bool {
 	return slices.ContainsFunc(c.validators, func(v client.Validator) bool { return string(v.Address) == id })
 }
 
-// nameOf returns the organisation of a validator or a member, or else the name that it gives itself, or "".
+// nameOf returns the organisation of a validator or a member, or else the name that a peer gives itself, or "".
 func (c *checker) nameOf(id string) string {
 	for _, v := range c.validators {
 		if string(v.Address) == id {
 			return cmp.Or(v.Organisation, v.Name)
 		}
 	}
-	if c.group == nil {
-		return ""
+	if c.group != nil {
+		for _, n := range c.group.Members.Nodes {
+			if string(n.ID) == id {
+				return cmp.Or(n.Organisation, n.Name)
+			}
+		}
 	}
-	for _, n := range c.group.Members.Nodes {
-		if string(n.ID) == id {
-			return cmp.Or(n.Organisation, n.Name)
+	for _, p := range c.peers {
+		if p.ID == id {
+			_, name, _ := strings.Cut(p.Agent, " ")
+			return name
 		}
 	}
 	return ""

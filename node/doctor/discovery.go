@@ -28,6 +28,10 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	if c.discovery == nil {
 		return nil
 	}
+	if c.isLocal {
+		interfaces, _ := netif.List() // Without the list, only this cause is missing.
+		c.deadLinks = deadLinks(interfaces)
+	}
 	if c.status.CutOff != "" {
 		cutOff := note("the node is cut off, because %s", c.status.CutOff)
 		cutOff.isCutOff = true
@@ -63,6 +67,7 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 		found := note("mDNS does not work on %s: %s", strings.Join(names[why], ", "), why)
 		if c.status != nil && c.status.CutOff != "" {
 			found.Found += "; if the peers are on that network, repair its link or its addresses first"
+			found.isOwnLink = true
 		}
 		results = append(results, found)
 	}
@@ -85,7 +90,9 @@ func (c *checker) checkLinks(context.Context) []Result {
 	if len(names) == 0 {
 		return nil
 	}
-	return []Result{note("there is no link on %s; if the peers are on that network, repair the link first", strings.Join(names, ", "))}
+	found := note("there is no link on %s; if the peers are on that network, repair the link first", strings.Join(names, ", "))
+	found.isOwnLink = true
+	return []Result{found}
 }
 
 // checkGossip names each reason for which the running node has dropped a peer's gossip within the last hour.
@@ -96,8 +103,8 @@ func (c *checker) checkGossip(ctx context.Context) (results []Result) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	peers, _ := c.api.Peers(ctx) // checkNode reports a node that does not answer.
-	for _, p := range peers {
+	c.peers, _ = c.api.Peers(ctx) // checkNode reports a node that does not answer.
+	for _, p := range c.peers {
 		for _, e := range p.Events {
 			if e.Event == string(reputation.EventDropped) && time.Since(e.At) < time.Hour {
 				results = append(results, note("gossip of peer %s was dropped (%s): %s", p.ID, e.Reason, e.Detail))

@@ -1,0 +1,61 @@
+package doctor
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/netif"
+)
+
+func TestLinkIsLostOnlyIfNoInterfaceHasACarrier(t *testing.T) {
+	named := func(name string, flags net.Flags) netif.Interface {
+		return netif.Interface{Interface: net.Interface{Name: name, Flags: flags}}
+	}
+	offline := []netif.Interface{named("lo", net.FlagLoopback|net.FlagRunning), named("docker0", net.FlagRunning), named("eth0", net.FlagUp)}
+	if got := deadLinks(offline); !slices.Equal(got, []string{"eth0"}) {
+		t.Errorf("offline: got %q", got)
+	}
+	if got := deadLinks(append(offline, named("wlan0", net.FlagRunning))); got != nil {
+		t.Errorf("with Wi-Fi: got %q", got)
+	}
+}
+
+func TestFifteenAbsentPeersAreOneProblem(t *testing.T) {
+	for name, row := range map[string]struct {
+		deadLinks []string
+		host      string
+		want, fix string
+		lines     int
+	}{
+		"they have left":           {nil, "10.0.0.1", "desk-14 and desk-15 are not connected (desk-1: error 1)", "forget PEER", 2},
+		"the link is lost":         {[]string{"eth0"}, "10.0.0.1", "no link on eth0, so it cannot reach desk-1, desk-2,", "cable", 1},
+		"they ran on this machine": {[]string{"eth0"}, "127.0.0.1", "are not connected", "forget PEER", 2},
+	} {
+		c := &checker{status: &client.Status{}, discovery: &client.Discovery{}, deadLinks: row.deadLinks}
+		results := []Result{{Check: "lan", OK: true}}
+		for i := 1; i <= 15; i++ {
+			id, addr := fmt.Sprint("id", i), fmt.Sprintf("/ip4/%s/tcp/%d", row.host, i)
+			c.peers = append(c.peers, client.Peer{ID: id, Agent: fmt.Sprint("lp2pnode/1 desk-", i)})
+			c.discovery.Missing = append(c.discovery.Missing, client.MissingPeer{ID: id, Address: addr, Error: fmt.Sprint(addr, ": error ", i, "; /ip6/::1: more"), Fix: "forget " + id})
+			results = append(results, problem("", "absent").about(id))
+		}
+		got := c.byCause(results)
+		if len(got) != row.lines || got[0].OK || !strings.Contains(got[0].Found, row.want) || !strings.Contains(got[0].Fix, row.fix) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestOwnLinkComesBeforeAllOtherCauses(t *testing.T) {
+	c := &checker{status: &client.Status{CutOff: "it has no peers"}, discovery: &client.Discovery{
+		Missing:    []client.MissingPeer{{ID: "absent"}},
+		Interfaces: []client.Interface{{Name: "eth0", Problem: "no carrier"}},
+	}}
+	if got := c.byCause(c.checkInterfaces(t.Context())); len(got) != 2 || !strings.Contains(got[0].Found, "eth0") {
+		t.Errorf("got %+v", got)
+	}
+}
