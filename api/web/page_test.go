@@ -96,7 +96,7 @@ func (b *tab) checkPeerAddresses(n *liveNode) {
 	b.t.Helper()
 	b.view("#/peers")
 	b.awaitText(`[aria-label="Connected peers"] td[data-label="Address"]`, "/ip4/127.0.0.1/tcp/")
-	b.awaitText(`[aria-label="Connected peers"] td[data-label="Found"]`, "it dialled this node")
+	b.awaitText(`[aria-label="Connected peers"] td[data-label="Found"]`, "it dialled first")
 	eval[bool](b, `(() => {
 		const real = window.fetch;
 		window.fetch = async (url, o) => {

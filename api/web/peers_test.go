@@ -23,7 +23,7 @@ func TestPeersViewNamesTheInvalidBlockOfAPeerThatHasLeft(t *testing.T) {
 	b.awaitText(`[aria-label="Connected peers"]`, "penalized: bad block")
 	b.save("peers-penalized")
 	forger.stop()
-	b.awaitText(`[aria-label="Disconnected and refused peers"]`, "rule hash")
+	b.awaitText(`[aria-label="Absent peers"]`, "rule hash")
 	b.save("peers-forger")
 	b.view("#/network")
 	b.awaitText("#topic", "broke the rule “hash”, and came from forger")

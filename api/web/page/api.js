@@ -12,12 +12,12 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
  *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean,
  *   blocks_topic?: TopicCounts}} Status
- * @typedef {{accept: number, reject: number, last_rejection?: {rule: string, peer: string, agent?: string, at: string}}}
- *   TopicCounts
+ * @typedef {{accept: number, reject: number, last_rejection?: {rule: string, peer: string, agent?: string, at: string},
+ *   dropped?: number, dropped_after_relay?: number, last_drop?: {reason: string, at: string}}} TopicCounts
  * @typedef {{kind: string, goal: string, detail: string, waiting?: boolean, decided_at?: number, organisation?: string,
  *   validator?: string, power?: number, administrator?: string, voters: string[], fix?: string}} Vote
  *   one with decided_at has passed in a block that is not final yet
- * @typedef {{bytes: number, growth_per_day: number, days_left?: number,
+ * @typedef {{bytes: number, growth_per_day: number, days_left?: number, growth_unknown?: boolean,
  *   organisations?: {name: string, share: number}[]}} StoreUsage
  * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
@@ -35,7 +35,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   transactions?: RevertedTransaction[]}} Reorg
  * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
  *   direction?: string, transport?: string, agent?: string, height: number, tip?: string, work?: string,
- *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string,
+ *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string, announced?: boolean,
  *   events?: {event: string, reason: string, detail?: string, at: string, times: number}[]}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,

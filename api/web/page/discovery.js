@@ -1,8 +1,8 @@
 // The parts of the view Peers that say which peers the node misses, and why.
 
 import { h } from "./dom.js";
-import { ago, count, duration, short } from "./format.js";
-import { section, table } from "./ui.js";
+import { ago, duration, plural } from "./format.js";
+import { section } from "./ui.js";
 
 /**
  * @typedef {{id?: string, source: string, entry?: string, address?: string, error: string, fix: string,
@@ -20,17 +20,24 @@ function nextAttempt(peer) {
   return seconds > 0 ? `in ${duration(seconds * 1000)}` : "under way";
 }
 
-/** @param {Discovery} discovery */
-export function missingSection({ missing }) {
-  return missing.length > 0 && section("Missing peers", "The node wants these peers, and keeps trying to reach them.",
-    table("Missing peers", ["Peer", "Address", "Last error", "Next attempt", "What to do"],
-      missing.map((p) => [
-        h("span", {}, SOURCES[p.source] ?? p.source, h("br", {}), p.id && h("code", { title: p.id }, short(p.id))),
-        h("span", { title: p.entry }, p.address ?? "unknown"),
-        h("span", { class: "note" }, p.error),
-        nextAttempt(p),
-        h("span", { class: "note" }, p.fix),
-      ])));
+/**
+ * Returns the error of the first address that was dialled, without that address.
+ * @param {MissingPeer} peer
+ */
+export function briefError({ error }) {
+  return /^\/\S+: ([^;]+)/.exec(error)?.[1] ?? error;
+}
+
+/**
+ * Returns the lines that say why the node wants a peer, why it fails to reach it, and what to do.
+ * @param {MissingPeer} peer
+ */
+export function missingDetails(peer) {
+  return [
+    `${SOURCES[peer.source] ?? peer.source}, at ${peer.address ?? "an unknown address"}. The next attempt is ${nextAttempt(peer)}.`,
+    `Last error: ${peer.error}`,
+    `What to do: ${peer.fix}`,
+  ];
 }
 
 /** @param {Discovery} discovery */
@@ -42,14 +49,20 @@ export function interfaceSection({ interfaces }) {
       interfaces.filter((i) => i.problem).map((i) => h("li", {}, "mDNS does not work on ", h("b", {}, i.name), `: ${i.problem}.`))));
 }
 
-/** @param {import("./api.js").Peer[]} peers */
-export function droppedSection(peers) {
-  const rows = peers.flatMap((p) => (p.events ?? []).filter((e) => e.event === "dropped").map((e) => [
-    h("code", { title: p.id }, short(p.id)),
-    h("span", { class: "note" }, [e.reason, e.detail].filter((text) => text).join(": ")),
-    count(e.times),
-    ago(Date.parse(e.at)),
-  ]));
-  return rows.length > 0 && section("Dropped gossip", "GossipSub dropped these messages before the node could validate them.",
-    table("Dropped gossip", ["Peer", "Why", "Times", "Last"], rows));
+/**
+ * Says which messages of a peer GossipSub has dropped before the node could validate them, if there are any.
+ * @param {import("./api.js").Peer} peer
+ */
+export function droppedGossip({ events = [] }) {
+  const dropped = events.filter((e) => e.event === "dropped");
+  return dropped.length > 0 && fold(`gossip dropped: ${dropped.at(-1)?.reason}`,
+    dropped.map((e) => `${[e.reason, e.detail].filter((text) => text).join(": ")} (${plural(e.times, "time")}, last ${ago(Date.parse(e.at))})`));
+}
+
+/**
+ * Returns a short reason with its details behind a fold.
+ * @param {string} summary @param {string[]} lines
+ */
+export function fold(summary, lines) {
+  return h("details", { class: "why" }, h("summary", {}, summary), lines.map((line) => h("p", {}, line)));
 }

@@ -68,10 +68,13 @@ function timeLeft(days) {
 function storeFacts({ store, notes = [] }) {
   if (!store) return [];
   const left = store.days_left === undefined ? "" : ` The disk is full in ${timeLeft(store.days_left)}.`;
+  const growth = store.growth_unknown
+    ? "The growth is shown once the ledger is an hour old."
+    : `It grows by about ${bytes(store.growth_per_day)} a day.${left}`;
   const advice = notes.filter((n) => n.code === "disk_forecast").map((n) => ` Advice: ${n.fix}.`).join("");
   const [first, ...others] = (store.organisations ?? []).map((o) => `${o.name} ${Math.round(100 * o.share)}%`);
   return [
-    fact("Size", bytes(store.bytes), `It grows by about ${bytes(store.growth_per_day)} a day.${left}${advice}`),
+    fact("Size", bytes(store.bytes), growth + advice),
     first && fact("Records of the last week", first, others.length > 0 ? `The others: ${others.join(", ")}.` : "Hardly any are from another organisation."),
   ];
 }

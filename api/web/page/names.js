@@ -5,11 +5,12 @@ import { refresher } from "./dom.js";
 import { nodeName, short } from "./format.js";
 
 /**
- * @typedef {{id: string, agent?: string}} NamedNode
+ * @typedef {{id: string, agent?: string, isOwn?: boolean}} NamedNode
  * @typedef {Map<string, string[]>} Names by id: the name of a node, and the end of its id if the name alone could mislead
  */
 
 const MAX_QUOTE = 32; // characters
+const OWN_NAME = "this node"; // if it has no other
 
 /**
  * Returns this node and its connected peers, which are the nodes whose names count.
@@ -17,7 +18,7 @@ const MAX_QUOTE = 32; // characters
  */
 export function knownNodes(status, peers) {
   const connected = peers.filter((p) => p.state === "connected");
-  return status ? [{ id: status.peer_id, agent: status.agent }, ...connected] : connected;
+  return status ? [{ id: status.peer_id, agent: status.agent, isOwn: true }, ...connected] : connected;
 }
 
 /**
@@ -26,14 +27,14 @@ export function knownNodes(status, peers) {
  * @param {NamedNode[]} nodes @returns {Names}
  */
 export function nodeNames(nodes) {
-  const all = nodes.map(({ id, agent }) => {
-    const name = nodeName(agent).trim().replace(/\s+/g, " "); // as a browser shows it
+  const all = nodes.map(({ id, agent, isOwn }) => {
+    const name = nodeName(agent).trim().replace(/\s+/g, " ") || (isOwn ? OWN_NAME : ""); // as a browser shows it
     const seen = name.replace(/\p{Default_Ignorable_Code_Point}/gu, "").normalize("NFKC").trim().replace(/\s+/g, " ");
-    return { id, name, seen };
+    return { id, name, seen, isOwn };
   });
-  return new Map(all.filter(({ seen }) => seen !== "").map(({ id, name, seen }) => {
+  return new Map(all.filter(({ seen }) => seen !== "").map(({ id, name, seen, isOwn }) => {
     const others = all.filter((other) => other.id !== id);
-    const collides = others.some((other) => other.seen.toLowerCase() === seen.toLowerCase());
+    const collides = others.some((other) => other.seen.toLowerCase() === seen.toLowerCase()) || !isOwn && seen.toLowerCase() === OWN_NAME;
     const imitatesID = /\.\.\.|12D3Koo/.test(seen) || others.some((other) => seen.includes(other.id.slice(-8))); // NFKC makes dots of …
     return [id, collides || imitatesID ? [name, `(${short(id)})`] : [name]];
   }));

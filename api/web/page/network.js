@@ -225,7 +225,7 @@ async function drawNetwork(map, topic, live, signal) {
     blocks, names, tip, final: st.final, pool: st.pool,
     members: [
       {
-        id: st.peer_id, name: names.has(st.peer_id) ? nodeLabel(st.peer_id, names) : "this node", tip,
+        id: st.peer_id, name: nodeLabel(st.peer_id, names), tip,
         height: best ? best.height : st.height,
         me: true,
       },

@@ -1,7 +1,7 @@
 // The view Peers: connected and disconnected peers, and validators.
 
 import { get } from "./api.js";
-import { droppedSection, interfaceSection, missingSection } from "./discovery.js";
+import { briefError, droppedGossip, fold, interfaceSection, missingDetails } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, duration, isLoopback, nodeName, plural, short } from "./format.js";
 import { howToBeInvited, joinCommand } from "./join.js";
@@ -17,14 +17,15 @@ const TRANSPORTS = /** @type {Record<string, string>} */ ({
 });
 
 const FOUND_BY = /** @type {Record<string, string>} */ ({
-  mdns: "by mDNS", bootstrap: "by --bootstrap", peer: "through another peer", book: "in the peer book", inbound: "it dialled this node",
+  mdns: "by mDNS", bootstrap: "by --bootstrap", peer: "through another peer", book: "in the peer book", inbound: "it dialled first",
 });
 
 /**
  * Returns how this node has found a peer, or "" if the node does not tell.
  * @param {Peer} p
  */
-export function howFound({ found_by: source = "" }) {
+export function howFound({ found_by: source = "", announced }) {
+  if (source === "inbound" && announced) return FOUND_BY.mdns; // Which of two neighbours dials first is a matter of chance.
   return FOUND_BY[source] ?? source;
 }
 
@@ -105,6 +106,8 @@ export async function show(app, main, _args, signal) {
     ]);
     const isOpen = !live.status?.members_only;
     const command = joinCommand(live.status);
+    all.sort((a, b) => nodeName(a.agent).localeCompare(nodeName(b.agent), "en", { numeric: true }));
+    const missing = traits.ended ? [] : discovery.missing;
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
     const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
     update(body, validators !== null && validatorSection(validators),
@@ -117,9 +120,8 @@ export async function show(app, main, _args, signal) {
             "No peer is connected.",
             traits.ended ? " A ledger that has ended needs none." : isOpen && discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
           : connectedTable(connected, expected)),
-      !traits.ended && missingSection(discovery), droppedSection(all),
-      section("Disconnected peers", "Peers that disconnected or were refused, and why.",
-        others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
+      section("Absent peers", "Peers that disconnected, were refused or cannot be reached. Open a reason to see its details.",
+        others.length + missing.length === 0 ? h("p", { class: "quiet" }, "None.") : absentTable(others, missing)),
       interfaceSection(discovery),
       section("Addresses of this node", command && `Others can join with one of these: ${command} ADDRESS`,
         !command && howToBeInvited(live),
@@ -173,7 +175,8 @@ function connectedTable(connected, expected) {
         h("code", {}, short(p.id)),
         p.mesh && h("span", { class: "tag" }, "mesh"),
         lastPenalty(p) && h("span", { class: "tag side" }, "penalized: " + lastPenalty(p)?.reason),
-        p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
+        p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason),
+        droppedGossip(p)),
       howFound(p),
       h("code", { class: "note" }, p.address || ""),
       h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
@@ -185,17 +188,28 @@ function connectedTable(connected, expected) {
 }
 
 /**
- * Lists the other peers, and why they are not connected.
- * @param {Peer[]} others
+ * Lists each peer once that is not connected, with the reason.
+ * @param {Peer[]} others @param {import("./discovery.js").MissingPeer[]} missing
  */
-function disconnectedTable(others) {
-  return table("Disconnected and refused peers", ["Peer", "State", "Why", "When", "Found", "Address"],
-    others.map((p) => [
+function absentTable(others, missing) {
+  const met = others.map((p) => {
+    const wanted = missing.find(({ id }) => id === p.id);
+    const isOrdinary = p.state === "disconnected" && !lastPenalty(p);
+    const details = [...isOrdinary ? [reason(p)] : [], ...wanted ? missingDetails(wanted) : [`Address: ${p.address || "unknown"}`]];
+    return [
       h("span", { class: "note" }, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
       h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state),
-      h("span", { class: "note" }, reason(p)),
+      h("div", { "data-key": p.id }, fold(isOrdinary && p.reason ? p.reason : reason(p), details), droppedGossip(p)),
       ago(Date.parse(p.since)),
       howFound(p),
-      h("span", { class: "note" }, p.address || ""),
-    ]));
+    ];
+  });
+  const unmet = missing.filter((m) => !others.some(({ id }) => id === m.id)).map((m) => [
+    h("code", { class: "note", title: m.entry ?? m.id }, m.id ? short(m.id) : m.address ?? m.entry),
+    h("span", { class: "tag side" }, "missing"),
+    fold(briefError(m), missingDetails(m)),
+    "",
+    "",
+  ]);
+  return table("Absent peers", ["Peer", "State", "Why", "When", "Found"], [...met, ...unmet]);
 }

@@ -4,14 +4,16 @@ import { ago, count, nodeName, plural, short } from "./format.js";
 import { nodeLabel, nodeNames } from "./names.js";
 
 /**
- * Says what the topic's validator has decided, or returns "" for a node that does not tell.
+ * Says what has become of the topic's blocks, or returns "" for a node that does not tell.
  * @param {import("./api.js").Status} status @param {import("./names.js").NamedNode[]} nodes the known ones
  * @param {number} now Unix ms
  */
 export function topicSummary({ blocks_topic: topic }, nodes, now) {
   if (!topic) return "";
-  const outcomes = `The validator of the gossip topic “blocks” has accepted ${plural(topic.accept, "block")} from peers `
-    + `and rejected ${count(topic.reject)} since this node started.`;
+  const { dropped = 0, dropped_after_relay: failed = 0, last_drop: drop } = topic;
+  const outcomes = `Since its start, this node has accepted ${plural(topic.accept - failed, "block")} from the gossip topic “blocks”, `
+    + `rejected ${count(topic.reject)}, and dropped ${count(dropped)} without blaming a peer.`
+    + (drop ? ` The last drop was ${ago(Date.parse(drop.at), now)}, for the reason “${drop.reason}”.` : "");
   const last = topic.last_rejection;
   if (!last) return outcomes;
   const name = nodeName(last.agent);

@@ -71,7 +71,7 @@ export function minerLink(address, [name, detail], me) {
   return h("span", { class: "holder" },
     h("a", { href: "#/account/" + address, title: address }, name),
     detail && [" ", h("span", { class: "quiet" }, detail)],
-    address === me && [" ", h("span", { class: "tag" }, "this node")]);
+    address === me && name !== "this node" && [" ", h("span", { class: "tag" }, "this node")]);
 }
 
 /**

@@ -52,7 +52,9 @@ test("a name gets the end of its id only if it collides or imitates an id", () =
 
 test("a peer says how it was found", () => {
   const found = ["mdns", "bootstrap", "peer", "book", "inbound", undefined].map((found_by) => howFound(/** @type {any} */ ({ found_by })));
-  assert.deepEqual(found, ["by mDNS", "by --bootstrap", "through another peer", "in the peer book", "it dialled this node", ""]);
+  assert.deepEqual(found, ["by mDNS", "by --bootstrap", "through another peer", "in the peer book", "it dialled first", ""]);
+  const announced = ["inbound", "bootstrap"].map((found_by) => howFound(/** @type {any} */ ({ found_by, announced: true })));
+  assert.deepEqual(announced, ["by mDNS", "by --bootstrap"]);
 });
 
 test("the line on the topic has the outcomes, and the rule and the peer of the last rejection", () => {
