@@ -15,6 +15,7 @@ FROM scratch
 COPY --from=build /src/out/lp2pnode /lp2pnode
 COPY --from=build --chown=65532:65532 /src/out/data /data
 USER 65532:65532
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/
 ENV LP2P_DATA_DIR=/data
 ENV container=docker
 VOLUME /data

@@ -121,12 +121,15 @@ def read_token(path: str) -> str:
     token = os.environ.get("LP2P_TOKEN", "")
     if path:
         try:
-            with open(os.path.expanduser(path), encoding="utf-8", errors="replace") as file:
-                token = file.read()
+            with open(os.path.expanduser(path), "rb") as file:
+                raw = file.read()
+            token = raw.decode(json.detect_encoding(raw), errors="replace")  # Windows may have saved it as UTF-16.
         except OSError as error:
             sys.exit(f"cannot read the token: {error}")
     token = token.strip()
     if not (token and token.isascii() and token.isprintable()):
+        if path:
+            sys.exit(f"{path} does not contain a token: pass the file api.token of the node's data directory")
         sys.exit("mining needs the node's API token: pass the file api.token of its data directory as --token-file")
     return token
 

@@ -27,7 +27,7 @@ cat >config.json <<END
   "created": "$created",
   "config": {
     "User": "65532:65532",
-    "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LP2P_DATA_DIR=/data", "container=docker"],
+    "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/", "LP2P_DATA_DIR=/data", "container=docker"],
     "Volumes": {"/data": {}},
     "ExposedPorts": {"9470/tcp": {}, "9470/udp": {}, "9471/tcp": {}},
     "Healthcheck": {"Test": ["CMD", "/lp2pnode", "status"], "Interval": 5000000000, "Timeout": 4000000000, "StartPeriod": 15000000000, "Retries": 3},
