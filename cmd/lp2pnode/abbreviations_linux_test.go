@@ -63,9 +63,9 @@ func TestListedIdentifiersCanBeTypedBack(t *testing.T) {
 		file    = []string{"find"}
 	)
 	for list, columns := range map[string][][]string{
-		"blocks --from-height 1": {block, account},
+		"blocks --from-height 1": {block}, // The miner is "this node".
 		"block 1":                {mined, sender, file},
-		"forks":                  {block, account},
+		"forks":                  {block},
 		"pool":                   {pending, sender},
 		"peers":                  {account},
 		"records":                {sender, mined, file},

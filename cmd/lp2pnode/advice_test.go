@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // mayNameFlags has the files outside cmd whose strings may name a flag, as patterns of path.Match.
@@ -89,4 +91,14 @@ func stringsOfTheProgram(t *testing.T) map[string][]string {
 		}
 	}
 	return found
+}
+
+func TestAdviceAfterOverspendingLeadsToTheNodesKey(t *testing.T) {
+	dir := t.TempDir()
+	d := newDesk(t, func(cfg *node.Config) { cfg.DataDir = dir })
+	d.mine(1)
+	d.want("key new miner --no-passphrase", exitSuccess, "address") // as from another chain
+	d.want("send default 5 --key miner", exitFailure, "key import miner-2 .*add --key miner-2")
+	d.want("key import miner-2 --no-passphrase "+filepath.Join(dir, "node.key"), exitSuccess, "")
+	d.want("send default 5000 --key miner-2", exitFailure, `too low: [^(\n]*\n`)
 }

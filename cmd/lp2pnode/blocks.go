@@ -70,7 +70,7 @@ func showHeaders(ctx context.Context, c *cli, node *client.Client, status *clien
 	turns := byTurns(status)
 	var miners peernames.Names // Scripts and --wide get the addresses.
 	if c.out.isAbridged() {
-		miners = askNames(ctx, node, status)
+		miners = c.askNames(ctx, node, status)
 	}
 	headers, err := readPages(ctx, from, limit, node.Headers)
 	if err != nil || !hasOrganisations(ctx, node) {
@@ -140,7 +140,7 @@ the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 		var miners peernames.Names
 		if c.out.isTerminal() {
 			if status, err := node.Status(ctx); err == nil {
-				miners = askNames(ctx, node, status)
+				miners = c.askNames(ctx, node, status)
 			}
 		}
 		return show(c, func(out *printer, b *chain.Block) { printBlock(out, b, names, miners, params.ByTurns()) })(b, err)
@@ -157,7 +157,7 @@ func printBlock(out *printer, b *chain.Block, names client.Names, miners peernam
 		out.row("difficulty", b.Difficulty)
 		out.row("nonce", b.Nonce)
 	}
-	out.row(strings.ToLower(makerColumn(turns)), cmp.Or(senderText(b.Miner, miners[string(b.Miner)]), "-"))
+	out.row(strings.ToLower(makerColumn(turns)), cmp.Or(senderText(b.Miner, strings.TrimSpace(miners[string(b.Miner)])), "-"))
 	out.row("note", cmp.Or(b.Data, "-"))
 	out.row("history root", b.HistoryRoot)
 	out.row("tx root", b.TxRoot)
@@ -167,7 +167,8 @@ func printBlock(out *printer, b *chain.Block, names client.Names, miners peernam
 		return
 	}
 	out.printf("\n")
-	out.headings("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "DATA").abridge("NONCE")
+	out.headings("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "DATA").abridge("NONCE", "FEE")
+	out.table.CutsLast = true // The command tx shows the whole text.
 	for _, tx := range b.Transactions {
 		out.row(tx.ID(), senderText(tx.From, names[tx.From]), tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, shorten(tx.Data, 60))
 	}

@@ -168,6 +168,7 @@ func (p *publishCommand) serveMetrics(ctx context.Context, metrics *publisher.Me
 // follow publishes until ctx ends. It prints a round if that differs from the one before.
 func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher, metrics *publisher.Metrics) error {
 	var shown *publisher.Report
+	hasFailed := false
 	for tick := time.Tick(p.interval); ; {
 		report, err := log.Round(ctx)
 		switch {
@@ -177,7 +178,10 @@ func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher, m
 			return err
 		case err != nil:
 			fmt.Fprintf(p.err, "lp2pnode: %s; trying again in %s\n", printable(withHint(err)), p.interval)
+		case hasFailed:
+			fmt.Fprintln(p.err, "lp2pnode: the node answers, and publishing works again")
 		}
+		hasFailed = err != nil
 		metrics.Observe(report, err, time.Now())
 		if report != nil && (err == nil || report.Size > 0) && !reflect.DeepEqual(report, shown) {
 			shown = report

@@ -45,14 +45,14 @@ transactions to the mempool. On a chain with validators, a finalized block count
 		report := &forkReport{Blocks: blocks}
 		report.Reorgs, err = node.Reorgs(ctx, 10)
 		if err == nil && !c.json {
-			err = report.askStatus(ctx, node)
+			err = report.askStatus(ctx, c, node)
 		}
 		return show(c, printForks)(report, err)
 	})
 }
 
 // askStatus adds what only the text for people needs.
-func (r *forkReport) askStatus(ctx context.Context, node *client.Client) error {
+func (r *forkReport) askStatus(ctx context.Context, c *cli, node *client.Client) error {
 	status, err := node.Status(ctx)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (r *forkReport) askStatus(ctx context.Context, node *client.Client) error {
 	if status.Final != nil {
 		r.final = *status.Final
 	}
-	r.miners = askNames(ctx, node, status)
+	r.miners = c.askNames(ctx, node, status)
 	return nil
 }
 

@@ -135,8 +135,10 @@ func withHint(err error) string {
 // keepTrying returns the context of a command that waits: its reads go on while a proxy says that
 // the node is away.
 func (c *cli) keepTrying(ctx context.Context) context.Context {
-	return c.keepTryingFor(ctx, 365*24*time.Hour)
+	return c.keepTryingFor(ctx, keepTryingLimit)
 }
+
+const keepTryingLimit = 365 * 24 * time.Hour
 
 func (c *cli) keepTryingFor(ctx context.Context, limit time.Duration) context.Context {
 	var once sync.Once

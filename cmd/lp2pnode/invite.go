@@ -101,7 +101,7 @@ func printInvitations(out *printer, list []client.Invitation) {
 		out.printf("there are no invitations; make one with lp2pnode invite (in a permissioned network, on the node of its owner)\n")
 		return
 	}
-	out.headings("INVITATION", "MADE", "ENDS", "USED", "JOINED") // not abridged: invite revoke needs the id
+	out.headings("INVITATION", "MADE", "ENDS", "USED", "JOINED").abridgeIfNeeded()
 	for _, i := range list {
 		out.row(i.ID, ago(i.Since), ago(i.Until), fmt.Sprintf("%d of %d", len(i.Joined), i.Uses), strings.Join(i.Joined, " "))
 	}

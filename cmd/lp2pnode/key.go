@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -50,11 +51,11 @@ or LP2P_PASSPHRASE.`,
 }
 
 func newKeyList(k *keyring) *cobra.Command {
-	return k.withDataDir(k.withJSON(&cobra.Command{
+	return k.withDataDir(k.withJSON(k.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "List your keys with their addresses.",
 		Example: "  lp2pnode key list",
-	}), func(context.Context, []string) error {
+	})), func(context.Context, []string) error {
 		entries, wrong := k.list()
 		if len(entries)+len(wrong) == 0 {
 			fmt.Fprintln(k.err, k.noKey(""))
@@ -74,7 +75,7 @@ func printKeys(out *printer, entries []keys.Entry) {
 	if dataDirOf(entries[0]) != dataDirOf(entries[len(entries)-1]) {
 		columns++
 	}
-	out.headings([]string{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...)
+	out.headings([]string{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...).abridgeIfNeeded()
 	for _, e := range entries {
 		out.row([]any{e.Name, e.Address, encryption(e), whole(dataDirOf(e))}[:columns]...)
 	}
@@ -330,10 +331,10 @@ func (k *keyring) keysElsewhere() string {
 	return fmt.Sprintf("your keys are in %s: leave out %s, and name a node with --api", usual, k.options.values["data-dir"].at("data-dir"))
 }
 
-// rewardsHint returns how to spend what the node has mined for its own key, or "".
-func (k *keyring) rewardsHint(ctx context.Context, api *client.Client) string {
+// rewardsHint returns how to spend what the node has mined for its own key, or "" if the user is using that key already.
+func (k *keyring) rewardsHint(ctx context.Context, api *client.Client, used chain.Address) string {
 	status, err := localStatus(ctx, api)
-	if err != nil {
+	if err != nil || status.PeerID == string(used) {
 		return ""
 	}
 	account, err := api.Account(ctx, chain.Address(status.PeerID))
@@ -346,7 +347,18 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client) string {
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory
 	}
-	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s, and add --key miner", account.Balance, importNodeKey(status))
+	name := k.unusedName("miner") // Another chain's key may have that name.
+	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s, and add --key %s", account.Balance, importNodeKey(status, name), name)
+}
+
+// unusedName returns a name that none of the user's keys has, with a number if necessary.
+func (k *keyring) unusedName(wanted string) string {
+	entries, _ := k.list() // key list reports the files that cannot be read
+	name := wanted
+	for i := 2; slices.ContainsFunc(entries, func(e keys.Entry) bool { return e.Name == name }); i++ {
+		name = fmt.Sprint(wanted, "-", i)
+	}
+	return name
 }
 
 // address returns s if it is an address, and else the address of the key with that name.

@@ -108,10 +108,10 @@ func nodeKeyForSSH(dir string) (chain.Address, string, error) {
 
 // importNodeKey returns the command that adds the own key of a node on this machine to the
 // user's keys.
-func importNodeKey(s *client.Status) string {
+func importNodeKey(s *client.Status, name string) string {
 	path := filepath.Join(s.DataDir, "node.key")
 	if raw, _ := readInput(path, nil, keys.MaxBytes); nodekey.IsExternal(raw) {
-		return "lp2pnode key add miner --ssh-agent " + s.PeerID
+		return "lp2pnode key add " + name + " --ssh-agent " + s.PeerID
 	}
-	return "lp2pnode key import miner " + shellQuote(path)
+	return "lp2pnode key import " + name + " " + shellQuote(path)
 }

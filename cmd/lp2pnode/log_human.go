@@ -55,6 +55,7 @@ func (l *humanLog) nameOwnNode(id, agent string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.names.Add(id, agent)
+	l.names.MarkOwn(id)
 }
 
 // namePeers notes a peer that a message announces or takes leave of. In the values of the message, it replaces the ids of the
@@ -145,7 +146,7 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	e := screen.Event{At: r.Time}
 	if sentence, isFrequent := sentences[r.Message]; isFrequent {
-		values["found"] = foundTexts[values["found_by"]]
+		values["found"] = foundText(values["found_by"], values["announced"] == "true")
 		values["why"] = reasonText(values["reason"], values["detail"])
 		e.Colour = sentence.colour
 		e.Columns = fillIn(sentence.text, values)

@@ -10,9 +10,12 @@ import (
 )
 
 // askNames returns the names of a node and of its connected peers. If the node does not list its peers, they go by their addresses.
-func askNames(ctx context.Context, node *client.Client, status *client.Status) peernames.Names {
+func (c *cli) askNames(ctx context.Context, node *client.Client, status *client.Status) peernames.Names {
 	names := peernames.Names{}
 	names.Add(status.PeerID, status.Agent)
+	if c.out.isAbridged() {
+		names.MarkOwn(status.PeerID)
+	}
 	peers, _ := node.Peers(client.KeepTrying(ctx, 0, nil))
 	for _, p := range peers {
 		if p.State == client.PeerConnected {

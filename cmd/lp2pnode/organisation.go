@@ -82,11 +82,11 @@ func countVotes(all *client.Organisations, v *client.Validators, b chain.Organis
 }
 
 func newOrganisationList(c *cli) *cobra.Command {
-	return c.withNode(&cobra.Command{
+	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "Show the organisations, their administration keys, and open votes.",
 		Example: "  lp2pnode organisation list",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		all, err := node.Organisations(ctx)
 		if err != nil {
 			return err
@@ -115,7 +115,7 @@ func (c *cli) warnIfBehind(all *client.Organisations) {
 }
 
 func printOrganisations(out *printer, r organisationReport) {
-	out.headings("ORGANISATION", "ADMINISTRATION KEY")
+	out.headings("ORGANISATION", "ADMINISTRATION KEY").abridgeIfNeeded()
 	for _, o := range r.Organisations.Organisations {
 		out.row(o.Name, cmp.Or(o.Administrator, "removed"))
 	}

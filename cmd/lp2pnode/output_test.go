@@ -54,16 +54,17 @@ func TestPeersShowsDisconnectReasons(t *testing.T) {
 func TestAReasonDoesNotCrowdOutThePeersOnATerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // with a fixed clock
 		var b strings.Builder
-		err := printTo(screen.New(&b, screen.Terminal{Width: 80}), printPeers, []client.Peer{
+		err := printTo(screen.New(&b, screen.Terminal{Width: 80}), func(out *printer, peers []client.Peer) {
+			printPeersOnce(out, peers, &client.Discovery{})
+		}, []client.Peer{
 			{ID: "12D3KooWA", State: client.PeerConnected, Since: time.Now(), Agent: "lp2pnode/1 北京节点", FoundBy: "peer"},
 			{ID: "12D3KooWB", State: client.PeerDisconnected, Since: time.Now(), Reason: "connection lost", Detail: "stream reset"},
 		})
-		const want = `PEER       NAME      STATE         SINCE   HEIGHT  LATENCY  FOUND
-12D3KooWA  北京节点  connected     0s ago  0       -        through another peer
-12D3KooWB  -         disconnected  0s ago  -       -        -
+		const want = `PEER       NAME      STATE      SINCE   HEIGHT  LATENCY  FOUND
+12D3KooWA  北京节点  connected  0s ago  0       -        through another peer
 
-PEER       WHAT HAPPENED
-12D3KooWB  connection lost: stream reset
+PEER       NAME  STATE         SINCE   REASON
+12D3KooWB  -     disconnected  0s ago  connection lost
 `
 		if err != nil || b.String() != want {
 			t.Errorf("want\n%s\ngot %v and\n%s", want, err, &b)

@@ -30,11 +30,17 @@ func newPeers(c *cli) *cobra.Command {
 			})(node.Discovery(ctx))
 		}
 		return show(c, func(out *printer, peers []client.Peer) {
+			d, err := node.Discovery(ctx)
+			if err != nil { // Earlier releases do not report it.
+				d = &client.Discovery{}
+			}
+			if out.isAbridged() {
+				printPeersOnce(out, peers, d)
+				return
+			}
 			printPeers(out, peers)
 			printDroppedGossip(out, peers)
-			if d, err := node.Discovery(ctx); err == nil { // Earlier releases do not report it.
-				printDiscovery(out, d)
-			}
+			printDiscovery(out, d)
 		})(node.Peers(ctx))
 	}), newPeersForget(c))
 }
@@ -45,7 +51,15 @@ var foundTexts = map[string]string{
 	"bootstrap": "found by --bootstrap",
 	"peer":      "found through another peer",
 	"book":      "found in the peer book",
-	"inbound":   "it dialled this node",
+	"inbound":   "it dialled first",
+}
+
+// foundText says how a peer was found. Which of two neighbours on a LAN dials first is a matter of chance.
+func foundText(foundBy string, wasAnnounced bool) string {
+	if foundBy == "inbound" && wasAnnounced {
+		return foundTexts["mdns"]
+	}
+	return foundTexts[foundBy]
 }
 
 func printPeers(out *printer, peers []client.Peer) {
@@ -65,24 +79,7 @@ func printPeers(out *printer, peers []client.Peer) {
 		}
 		agent, name, _ := strings.Cut(p.Agent, " ")
 		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
-			cmp.Or(strings.TrimPrefix(foundTexts[p.FoundBy], "found "), "-"), peerReason(p))
-	}
-	if out.isAbridged() { // One long reason would leave no room for the other columns.
-		out.dropColumns("REASON")
-		printPeerReasons(out, peers)
-	}
-}
-
-// printPeerReasons prints a table of the peers that have a reason, if there are any.
-func printPeerReasons(out *printer, peers []client.Peer) {
-	peers = slices.DeleteFunc(slices.Clone(peers), func(p client.Peer) bool { return peerReason(p) == "" })
-	if len(peers) == 0 {
-		return
-	}
-	out.printf("\n")
-	out.headings("PEER", "WHAT HAPPENED").abridge()
-	for _, p := range peers {
-		out.row(p.ID, peerReason(p))
+			cmp.Or(strings.TrimPrefix(foundText(p.FoundBy, p.Announced), "found "), "-"), peerReason(p))
 	}
 }
 
@@ -162,7 +159,7 @@ func printBans(out *printer, bans []client.Ban) {
 		out.printf("no peer is banned\n")
 		return
 	}
-	out.headings("PEER", "SINCE", "ENDS", "TIMES", "REASON") // not abridged: ban remove needs the id
+	out.headings("PEER", "SINCE", "ENDS", "TIMES", "REASON").abridgeIfNeeded("TIMES")
 	for _, b := range bans {
 		out.row(b.ID, ago(b.Since), ago(b.Until), b.Times, reasonText(b.Reason, b.Detail))
 	}
@@ -223,11 +220,11 @@ func newBanRemove(c *cli) *cobra.Command {
 }
 
 func newMember(c *cli) *cobra.Command {
-	list := c.withAdmin(&cobra.Command{
+	list := c.withAdmin(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "List the members of the network.",
 		Example: "  lp2pnode member list",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printMembers)(node.Members(ctx))
 	})
 	add := c.withAdmin(&cobra.Command{
@@ -273,6 +270,9 @@ func printMembers(out *printer, group *client.Members) {
 	if group.Waiting {
 		out.printf("this node waits for the member list, and admits only its bootstrap peers\n")
 	}
+	if out.isAbridged() && len(group.Members) > 0 {
+		out.headings("MEMBER", "NOTE").abridgeIfNeeded()
+	}
 	for _, id := range group.Members {
 		note := ""
 		if id == group.Owner {
@@ -281,10 +281,14 @@ func printMembers(out *printer, group *client.Members) {
 		if i := slices.IndexFunc(group.Nodes, func(n client.MemberNode) bool { return n.ID == id }); i >= 0 {
 			note += memberNote(group.Nodes[i])
 		}
-		if note == "" {
+		note = strings.TrimPrefix(note, "  ")
+		switch {
+		case out.isAbridged():
+			out.row(id, strings.ReplaceAll(note, "  ", " "))
+		case note == "":
 			out.printf("%s\n", id)
-		} else {
-			out.labelled(string(id)+"  ", strings.TrimPrefix(note, "  "))
+		default:
+			out.labelled(string(id)+"  ", note)
 		}
 	}
 	if slices.ContainsFunc(group.Nominees, func(n client.Nominee) bool { return n.ID != group.Owner }) {

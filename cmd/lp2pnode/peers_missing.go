@@ -15,8 +15,12 @@ func printDiscovery(out *printer, d *client.Discovery) {
 		out.printf("\nThe %s.\n", printable(m.String()))
 		out.labelled("  fix: ", m.Fix)
 	}
+	printInterfaces(out, d.Interfaces)
+}
+
+func printInterfaces(out *printer, interfaces []client.Interface) {
 	separator := "\n"
-	for _, i := range d.Interfaces {
+	for _, i := range interfaces {
 		if i.Problem != "" {
 			out.printf(separator+"mDNS does not work on %s: %s\n", printable(i.Name), printable(i.Problem))
 			separator = ""

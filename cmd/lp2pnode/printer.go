@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // printer writes text and tables for people. Rows that follow each other form a table, which package screen lays
@@ -86,11 +87,32 @@ func (p *printer) abridge(optional ...string) {
 	p.table.Optional = optional
 }
 
+// abridgeIfNeeded is abridge for a list whose addresses other commands need. They stay whole if each row fits one line.
+func (p *printer) abridgeIfNeeded(optional ...string) {
+	p.abridge(optional...)
+	p.table.PrefersWhole = true
+}
+
 // whole marks a cell that has to stay on one line even if it has spaces, such as a path.
 type whole string
 
 // row adds a row to the table. Without headings, its first cell is a label.
 func (p *printer) row(values ...any) { p.rows = append(p.rows, cellsOf(values...)) }
+
+// minorRow adds a row that a terminal gets only with --wide.
+func (p *printer) minorRow(values ...any) {
+	if !p.isAbridged() {
+		p.row(values...)
+	}
+}
+
+// shortened abbreviates the hashes and addresses in a text on a terminal, unless the user has passed --wide.
+func (p *printer) shortened(text string) string {
+	if p.isAbridged() {
+		return abbrev.Shorten(text)
+	}
+	return text
+}
 
 func cellsOf(values ...any) []screen.Cell {
 	cells := make([]screen.Cell, len(values))

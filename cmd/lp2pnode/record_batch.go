@@ -53,9 +53,14 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 		thing = "line"
 		r.warnOfBudgetForLog(ctx)
 	}
+	outages, stop := r.watchOutages(ctx, r.node, 0)
+	defer stop()
 	o.Options = archive.Options{
 		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
-		Delay:   func(why error) { line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why)) },
+		Delay: func(why error) {
+			line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why))
+			outages.noteWait()
+		},
 		Progress: func(items uint64) {
 			if line.out.CanRedraw() && time.Since(line.shown) > progressInterval {
 				line.shown = time.Now()

@@ -26,8 +26,11 @@ func (l *listing) checkFollowFlags(cmd *cobra.Command) error {
 // followRecords prints final records until the user interrupts it, or the ledger has ended. A position that is no
 // longer in the chain is its only error with status 1.
 func (l *listing) followRecords(ctx context.Context, cmd *cobra.Command) (err error) {
+	outages, stop := l.watchOutages(ctx, l.node, 0)
+	defer stop()
 	stream := export.Stream{Node: l.node, Filter: l.query, Waiting: func(why string) {
 		fmt.Fprintf(l.err, "warning: %s; the stream goes on by itself\n", printable(why))
+		outages.noteWait()
 	}}
 	if l.query.After != "" {
 		if stream.After, err = export.ParsePosition(l.query.After); err != nil {

@@ -11,6 +11,7 @@ type screenExample struct {
 	awaits  string       // a pattern that a query has to print to a pipe before it runs on the terminal
 	saveAs  string       // a file into which the match of shows is copied, as a user would copy it
 	prepare func(*stage) // runs before the example
+	isTall  string       // why a query may take more than one screen
 }
 
 type exampleMode int
@@ -64,7 +65,7 @@ var offlineExamples = []screenExample{
 	{line: "status", status: exitFailure, shows: "no node"},
 	{line: "genesis show $EVILFILE", status: exitUsage, shows: "发票"},
 	{line: "doctor", mode: query, shows: "no node runs here"},
-	{line: "config --config node.toml", mode: query, shows: "北京节点"},
+	{line: "config --config node.toml", mode: query, isTall: "it lists about forty settings", shows: "北京节点"},
 	{line: "config check node.toml", shows: "node.toml"},
 	{line: "config check wrong.toml", status: exitUsage, shows: "namme"},
 	{line: "genesis show", mode: query, shows: "lan"},
@@ -101,7 +102,7 @@ var minedExamples = []screenExample{
 	{line: "peers", mode: query, awaits: "上海", shows: "上海"},
 	{line: "status", mode: query, shows: "our-lab"},
 	{line: "status --ready"},
-	{line: "status --json", mode: query, shows: "our-lab"},
+	{line: "status --json", mode: query, isTall: "JSON has a line for each field", shows: "our-lab"},
 	{line: "doctor --bootstrap $P2P_ben", mode: query, shows: "our-lab"},
 	{user: "carl", line: "doctor --bootstrap $P2P_anna", mode: query, status: exitFailure, shows: "fix:"},
 	{line: "blocks", mode: query, shows: "清屏.*实验"},
@@ -136,14 +137,14 @@ var minedExamples = []screenExample{
 	{line: "tx $PAYMENT", mode: query, shows: `^block (?P<HEIGHT>\d+)`},
 	{line: "block $HEIGHT", mode: query, shows: "实验"},
 	{line: "chain explain $RECORD", mode: query, shows: "nonce"},
-	{line: "records", mode: query, shows: "年度报告.*发票"},
+	{line: "records", mode: query, shows: "年度报告.*发票", isTall: "two of its records have long texts, which are wrapped"},
 	{line: "records --csv records.csv"},
 	{line: "find $FILE", mode: query, shows: "withdrawn"},
 	{line: "find app.log", status: exitFailure},
 	{line: "history $SUBJECT", mode: query, shows: "年度报告"},
-	{line: "receipt $RECORD", mode: query, shows: "年度报告"},
-	{line: "verify report.json --file $FILE", mode: query, shows: "^VALID"},
-	{line: "verify report.json --file other.pdf", mode: query, status: exitFailure, shows: "NOT VALID"},
+	{line: "receipt $RECORD", mode: query, isTall: "it prints a receipt", shows: "年度报告"},
+	{line: "verify report.json --file $FILE", mode: query, isTall: "a verdict is no list", shows: "^VALID"},
+	{line: "verify report.json --file other.pdf", mode: query, isTall: "a verdict is no list", status: exitFailure, shows: "NOT VALID"},
 	{line: "watch --from-height 1", mode: untilShown, status: exitInterrupted, shows: "block 8"},
 	{line: "chain verify"},
 	{line: "backup backup"},
@@ -191,7 +192,7 @@ var ledgerExamples = []screenExample{
 	{line: "verify archive.jsonl --file 档案", mode: query, shows: "^VALID"},
 	{line: "verify log.jsonl --file app.log", mode: query, shows: "^VALID"},
 	{line: "verify log.jsonl --file follow.log", mode: query, status: exitFailure, shows: "NOT VALID"},
-	{line: "receipt extract archive.jsonl 合同🤝.txt", mode: query, shows: "合同"},
+	{line: "receipt extract archive.jsonl 合同🤝.txt", mode: query, isTall: "it prints a receipt", shows: "合同"},
 	{line: "receipt erase archive.jsonl 人事/工资表.csv"},
 	{line: "receipt trim log.jsonl --out trimmed.jsonl"},
 	{line: "receipt pack report.json --proof 证明.html"},
@@ -234,8 +235,8 @@ var ledgerExamples = []screenExample{
 
 	{user: "ben", mode: untilShown},
 	{line: "record --text $TEXT --wait=false", shows: "pending"},
-	{line: "status", mode: query, awaits: "below the tip"},
-	{line: "doctor", mode: query, awaits: "fix:", status: exitFailure, shows: "fix:"},
+	{line: "status", mode: query, awaits: "below the tip", isTall: "three votes are open"},
+	{line: "doctor", mode: query, awaits: "fix:", isTall: "it has five findings with different causes", status: exitFailure, shows: "fix:"},
 	{line: "peers", mode: query},
 	{line: "validator recover --validator $NORTH --out recovery.json", shows: "recovery.json"},
 	{line: "validator recover recovery.json --check", mode: query, shows: "[0-9a-f]{64}"},

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rivo/uniseg"
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
@@ -95,6 +96,9 @@ func playScene(s *stage, name string, examples []screenExample) {
 		if r.mode == printsSource && visibleText(r.screen()) != visibleText(piped) {
 			t.Errorf("lp2pnode %s prints another text to a terminal than to a pipe", r.line)
 		}
+		if lines := heightOf(r.screen()); r.mode == query && lines > 23 && r.isTall == "" {
+			t.Errorf("lp2pnode %s takes %d lines, which leaves none for the prompt:\n%s", r.line, lines, visibleText(r.screen()))
+		}
 		if len(faults) > 0 {
 			t.Errorf("faulty screen of lp2pnode %s:%s", r.line, describeFaults(faults))
 		}
@@ -145,6 +149,14 @@ func playScene(s *stage, name string, examples []screenExample) {
 		finish(r, "")
 		delete(background, user)
 	}
+}
+
+// heightOf returns the lines that some output takes on a terminal of 80 columns.
+func heightOf(raw string) (lines int) {
+	for line := range strings.Lines(visibleText(raw)) {
+		lines += max(1, (uniseg.StringWidth(line)+79)/80)
+	}
+	return lines
 }
 
 // describeFaults returns the first fault of each kind.

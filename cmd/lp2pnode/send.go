@@ -232,7 +232,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 		return errors.New("the ledger has ended, and takes no more records: name a node of the next ledger with --data-dir or --api")
 	}
 	if errors.Is(err, errNoKey) && t.Amount > 0 {
-		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node))
+		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node, ""))
 	} else if err != nil {
 		return err
 	}
@@ -287,7 +287,7 @@ func (s *sender) explainBalance(ctx context.Context, err error) error {
 	}
 	if p := brokenRule(err); p.Rule == chain.RuleBalance {
 		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)
-		if hint := s.keys.rewardsHint(ctx, s.node); hint != "" {
+		if hint := s.keys.rewardsHint(ctx, s.node, s.key.Address()); hint != "" {
 			err = fmt.Errorf("%w (%s)", err, hint)
 		}
 	}
@@ -383,7 +383,7 @@ On a chain with organisations, the command also shows which organisation the key
 			if a.Balance > 0 || len(args) > 0 {
 				return
 			}
-			if hint := k.rewardsHint(ctx, node); hint != "" {
+			if hint := k.rewardsHint(ctx, node, address); hint != "" {
 				out.printf("\nThis account has no coins, but %s.\n", hint)
 			}
 		})(node.Account(ctx, address))
@@ -405,7 +405,7 @@ func showRewards(ctx context.Context, c *cli, node *client.Client) error {
 		case status.DataDir == "":
 			out.printf("\nThis account belongs to the node's own key, which is on another machine or in memory.\n")
 		default:
-			out.printf("\nThis account belongs to the node's own key. To spend its coins, add the key to yours:\n\n    %s\n", importNodeKey(status))
+			out.printf("\nThis account belongs to the node's own key. To spend its coins, add the key to yours:\n\n    %s\n", importNodeKey(status, "miner"))
 		}
 	})(node.Account(ctx, cmp.Or(status.Miner, own)))
 }

@@ -16,22 +16,30 @@ func printStore(out *printer, s *client.StoreUsage) {
 	if s.DaysLeft != nil {
 		text += "; the disk is full in " + daysText(*s.DaysLeft)
 	}
-	out.row("store", text)
+	if s.GrowthUnknown {
+		text = decimalSize(s.Bytes)
+	}
+	out.minorRow("store", text)
 	var shares []string
 	for _, o := range s.Organisations {
 		shares = append(shares, fmt.Sprintf("%s %.0f%%", o.Name, 100*o.Share))
 	}
 	if shares != nil {
-		out.row("records", strings.Join(shares, ", ")+" in the last week")
+		out.minorRow("records", strings.Join(shares, ", ")+" in the last week")
 	}
 }
 
 func decimalSize(bytes uint64) string {
-	size, unit := float64(bytes), 0
-	for ; size >= 999.5 && unit < 4; unit++ {
-		size /= 1000
+	return withUnit(float64(bytes), "bytes", "kB", "MB", "GB", "TB")
+}
+
+// withUnit gives an amount with three digits. Each unit is a thousand times the one before it.
+func withUnit(amount float64, units ...string) string {
+	for amount >= 999.5 && len(units) > 1 {
+		amount /= 1000
+		units = units[1:]
 	}
-	return fmt.Sprintf("%.3g %s", size, []string{"bytes", "kB", "MB", "GB", "TB"}[unit])
+	return fmt.Sprintf("%.3g %s", amount, units[0])
 }
 
 func daysText(days uint64) string {

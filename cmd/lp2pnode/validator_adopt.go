@@ -133,7 +133,7 @@ func adoptionLabel(n client.AdoptionNode) string {
 }
 
 func printAdoption(out *printer, a *client.Adoption) {
-	out.headings("NODE", "NAME", "VALIDATOR", fmt.Sprint("RULES ", a.Version))
+	out.headings("NODE", "NAME", "VALIDATOR", fmt.Sprint("RULES ", a.Version)).abridgeIfNeeded()
 	var missing []string
 	for _, n := range a.Nodes {
 		role := "no"

@@ -26,7 +26,7 @@ type cleaner func(string) (string, error)
 // It refuses an abbreviated identifier.
 func (e environment) cleaner(name string) (clean cleaner, known bool) {
 	clean, known = e.speller(name)
-	return requiringFull(name, clean), known
+	return requiringFull(name, "", clean), known
 }
 
 // speller is like cleaner, but leaves an abbreviation as it is.

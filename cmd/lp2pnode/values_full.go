@@ -32,7 +32,23 @@ func cleanerAt(command, place, name string, clean cleaner) cleaner {
 	if slices.Contains(namesOrAddresses, full) || slices.Contains(namesOrAddresses, place) {
 		name = "ADDRESS"
 	}
-	return requiringFull(name, clean)
+	return requiringFull(name, listFor(full), clean)
+}
+
+// listFor returns the command that lists the addresses for an argument or a flag, such as "ban remove PEER", or else "".
+func listFor(place string) string {
+	family, _, _ := strings.Cut(place, " ")
+	switch {
+	case strings.HasSuffix(place, " --key"), family == "send":
+		return "key list"
+	case family == "peers", place == "ban add PEER", place == "member add PEER":
+		return "peers"
+	case family == "expel":
+		return "member list"
+	case slices.Contains([]string{"ban", "invite", "key", "member", "organisation", "validator", "writer"}, family):
+		return family + " list"
+	}
+	return ""
 }
 
 // cleanNewSubject refuses an ID as the lists show it, which would begin a new subject instead of
@@ -46,7 +62,7 @@ func cleanNewSubject(s string) (string, error) {
 }
 
 // requiringFull makes a cleaner refuse abbreviations, if the help's name of the value is that of an identifier.
-func requiringFull(name string, clean cleaner) cleaner {
+func requiringFull(name, list string, clean cleaner) cleaner {
 	var kind abbrev.Kind
 	if strings.Contains(name, "ADDRESS") { // also with a name, a power or an amount
 		name = "ADDRESS"
@@ -63,6 +79,10 @@ func requiringFull(name string, clean cleaner) cleaner {
 	default:
 		return clean
 	}
+	advice := "lists show full values with --wide"
+	if kind == abbrev.Account && list != "" {
+		advice = "lp2pnode " + list + " --wide shows full addresses"
+	}
 	return func(s string) (string, error) {
 		s, err := clean(s)
 		if err != nil || kind == abbrev.Block && isHeight(s) {
@@ -70,7 +90,7 @@ func requiringFull(name string, clean cleaner) cleaner {
 		}
 		for part := range strings.FieldsFuncSeq(s, func(c rune) bool { return c == ',' || c == '=' }) {
 			if err := abbrev.RequireFull(kind, part); err != nil {
-				return "", fmt.Errorf("%w; lists show full values with --wide", err)
+				return "", fmt.Errorf("%w; %s", err, advice)
 			}
 		}
 		return s, nil

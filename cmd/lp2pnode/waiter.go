@@ -173,6 +173,9 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 		w.since = &status.Height
 	}
 	before := w.shown
+	if _, wasAway := before[client.CodeAway]; wasAway && status != nil {
+		w.line.note(backText)
+	}
 	w.shown = map[client.Code]string{}
 	for _, d := range append(found, damageOf(status)...) {
 		text, key := diagnosisText(d, status), d.Detail

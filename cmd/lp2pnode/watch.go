@@ -24,7 +24,7 @@ func newWatch(c *cli) *cobra.Command {
 		Short: "Follow the chain, and show blocks as they are added or reverted.",
 		Long: `Show each new block of the best chain, and each block that is reverted because another branch has
 won. Use --kinds to see other events as well. The command runs until you press Ctrl-C. If the
-connection is lost, it reconnects and continues where it left off.`,
+connection is lost, it says so, reconnects and continues where it left off.`,
 		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final",
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
@@ -45,14 +45,16 @@ connection is lost, it reconnects and continues where it left off.`,
 		for _, kind := range kinds {
 			wanted = append(wanted, client.EventKind(kind))
 		}
-		defer pollCutOff(ctx, node)()
+		_, stop := c.watchOutages(ctx, node, checkInterval)
+		defer stop()
+		ctx = client.KeepTrying(ctx, keepTryingLimit, nil) // An outage behind a proxy would otherwise be reported twice.
 		var w watched
 		for e, err := range node.Events(ctx, after, wanted...) {
 			if err != nil {
 				return err
 			}
 			if !c.json {
-				w.update(ctx, node, &e)
+				w.update(ctx, c, node, &e)
 			}
 			if err := printEvent(c, &e, w); err != nil {
 				return err
@@ -75,13 +77,13 @@ type watched struct {
 const namesLifetime = time.Second
 
 // update asks the node again if an event is about a block. If the node does not answer, the earlier names stay.
-func (w *watched) update(ctx context.Context, node *client.Client, e *client.Event) {
+func (w *watched) update(ctx context.Context, c *cli, node *client.Client, e *client.Event) {
 	isAboutBlock := e.Kind == client.EventBlock || e.Kind == client.EventRevert
 	if !isAboutBlock || time.Since(w.asked) < namesLifetime {
 		return
 	}
 	if status, err := node.Status(client.KeepTrying(ctx, 0, nil)); err == nil {
-		w.names = askNames(ctx, node, status)
+		w.names = c.askNames(ctx, node, status)
 		w.hasValidators = status.Final != nil
 	}
 	w.asked = time.Now()

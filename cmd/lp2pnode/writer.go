@@ -289,11 +289,11 @@ func parseStolenSince(ctx context.Context, node *client.Client, text string) (ui
 
 func newWriterList(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
-	return c.withNodeAndKeys(&cobra.Command{
+	return c.withNodeAndKeys(c.withWide(&cobra.Command{
 		Use:     "list [NAME]",
 		Short:   "List the current and former keys of an organisation, or of all organisations if NAME is omitted.",
 		Example: "  lp2pnode writer list\n  lp2pnode writer list north --json",
-	}, func(ctx context.Context, node *client.Client, args []string) error {
+	}), func(ctx context.Context, node *client.Client, args []string) error {
 		all, err := node.Organisations(ctx)
 		if err != nil {
 			return err
@@ -336,7 +336,7 @@ func (k *keyring) printWriters(out *printer, list []listedWriter) {
 	if slices.ContainsFunc(list, func(w listedWriter) bool { return w.Label != "" }) {
 		heading = "LABEL"
 	}
-	out.headings("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE", heading) // not abridged: writer revoke needs the address
+	out.headings("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE", heading).abridgeIfNeeded("ADDED", "REVOKED", "YOUR KEY")
 	for _, w := range list {
 		revoked, state := "-", writerState(w.Writer)
 		if w.Revoked > 0 {

@@ -24,13 +24,25 @@ func (n Names) Add(id, agent string) {
 	n[id] = strings.Join(strings.Fields(name), " ")
 }
 
+// ownName is kept for a node without a name that the user asks. No agent can give that value, because Add trims spaces.
+const ownName = " this node"
+
+// MarkOwn lets the user's own node be called "this node" if it has no name.
+func (n Names) MarkOwn(id string) {
+	if n[id] == "" {
+		n[id] = ownName
+	}
+}
+
 // Of returns the name of a node, or its full id if it has none. The end of the id follows a name that could be taken for
 // another node.
 func (n Names) Of(id string) string {
 	switch name := n[id]; {
 	case appearance(name) == "":
 		return id
-	case n.isAmbiguous(id):
+	case name == ownName:
+		return appearance(name)
+	case n.isAmbiguous(id), strings.EqualFold(appearance(name), appearance(ownName)):
 		return name + " (" + abbrev.Shorten(id) + ")"
 	default:
 		return name

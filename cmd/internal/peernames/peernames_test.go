@@ -46,3 +46,15 @@ func TestATextIsQuotedUnlessItRepeatsTheMinersName(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheOwnNodeWithoutANameIsThisNode(t *testing.T) {
+	for agent, want := range map[string]string{"lp2pnode/1": "this node", "lp2pnode/1 desk": "desk"} {
+		names := Names{}
+		names.Add("own", agent)
+		names.MarkOwn("own")
+		names.Add("other", "lp2pnode/1  This node")
+		if own, other := names.Of("own"), names.Of("other"); own != want || other != "This node (other)" {
+			t.Errorf("%s: got %q and %q", agent, own, other)
+		}
+	}
+}

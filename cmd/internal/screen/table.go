@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"iter"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -28,36 +29,69 @@ func (c Cell) pieces() []piece {
 	return split(c.Text)
 }
 
-// Table describes rows with aligned columns, of which the last one wraps. If they cannot fit the terminal in this way, each row
+// Table describes rows with aligned columns, of which the last one wraps. A row that cannot fit the terminal in this way
 // becomes a paragraph with the headings as labels. Without headings, they are labelled rows, which always stay rows.
 type Table struct {
 	Headings []string
 
 	// IsAbridged lets a terminal get abbreviated hashes and addresses, and lose the optional columns that do not fit.
-	// Otherwise, the table keeps everything, for values that another command needs.
+	// Text in quotation marks and whole cells are never abbreviated.
 	IsAbridged bool
 	Optional   []string // headings, in the order in which their columns are left out
+
+	PrefersWhole bool // an abridged table keeps everything if each row fits one line anyway
+	CutsLast     bool // an abridged table cuts its last column off instead of wrapping it
 }
 
-// Write lays out the rows for a terminal's width, or for a program if that is 0. It reads them twice, and keeps none of them.
+// Write lays out the rows for a terminal's width, or for a program if that is 0. It reads them several times, and keeps none
+// of them. Each of its writes ends with a whole line.
 func (t Table) Write(w io.Writer, width int, rows iter.Seq[[]Cell]) error {
-	l := t.measure(width, rows)
+	if t.IsAbridged && t.PrefersWhole {
+		t.IsAbridged = !t.fitsWhole(width, rows)
+	}
+	measured := (&layout{Table: t, width: width}).with(t.headingCells())
+	for row := range rows {
+		if wider := measured.with(row); wider.fitted() != nil {
+			measured = wider
+		}
+	}
+	l := measured.fitted()
 	out := bufio.NewWriter(w) // It keeps the first error.
-	if l.fit() {
-		if t.Headings != nil {
-			_, _ = out.WriteString(l.line(t.headingCells()))
+	write := func(lines string) {
+		if len(lines) > out.Available() {
+			_ = out.Flush()
 		}
-		for row := range rows {
-			_, _ = out.WriteString(l.line(row))
-		}
-		return out.Flush()
+		_, _ = out.WriteString(lines)
 	}
 	separator := ""
+	isInTable := false
 	for row := range rows {
-		_, _ = out.WriteString(separator + t.paragraph(row, width))
+		fits := measured.with(row).fitted() != nil
+		switch {
+		case !fits:
+			write(separator + t.paragraph(row, width))
+		case !isInTable && t.Headings != nil:
+			write(separator + l.line(t.headingCells()) + l.line(row))
+		default:
+			write(l.line(row))
+		}
+		isInTable = fits
 		separator = "\n"
 	}
+	if isEmpty := separator == ""; isEmpty && l != nil && t.Headings != nil {
+		write(l.line(t.headingCells()))
+	}
 	return out.Flush()
+}
+
+// fitsWhole reports whether each row fits one line without any abridgement.
+func (t Table) fitsWhole(width int, rows iter.Seq[[]Cell]) bool {
+	t.IsAbridged = false
+	l := (&layout{Table: t, width: width}).with(t.headingCells())
+	for row := range rows {
+		l = l.with(row)
+	}
+	return l.columns[len(l.columns)-1].width <= l.room()
 }
 
 func (t Table) headingCells() []Cell {
@@ -97,29 +131,28 @@ type column struct {
 	pieceWidth int // of the widest piece in its cells, if it is the last column of a table on a terminal
 }
 
-func (t Table) measure(width int, rows iter.Seq[[]Cell]) *layout {
-	l := &layout{Table: t, width: width}
-	add := func(row []Cell) {
-		for i, c := range row {
-			if i == len(l.columns) {
-				l.columns = append(l.columns, column{index: i})
-			}
-			c = l.shown(c)
-			col := &l.columns[i]
-			col.width = max(col.width, l.size(c.Text))
-			if width > 0 && i == len(t.Headings)-1 {
-				for _, p := range c.pieces() {
-					col.pieceWidth = max(col.pieceWidth, cells(p.text))
-				}
+// with returns a layout whose columns are wide enough for one more row.
+func (l *layout) with(row []Cell) *layout {
+	wider := &layout{l.Table, l.width, slices.Clone(l.columns)}
+	for i, c := range row {
+		if i == len(wider.columns) {
+			wider.columns = append(wider.columns, column{index: i})
+		}
+		c = l.shown(c)
+		col := &wider.columns[i]
+		col.width = max(col.width, l.size(c.Text))
+		if l.width > 0 && i == len(l.Headings)-1 && !l.cutsLast() {
+			for _, p := range c.pieces() {
+				col.pieceWidth = max(col.pieceWidth, cells(p.text))
 			}
 		}
 	}
-	add(t.headingCells())
-	for row := range rows {
-		add(row)
-	}
-	return l
+	return wider
 }
+
+func (l *layout) isAbridged() bool { return l.width > 0 && l.IsAbridged }
+
+func (l *layout) cutsLast() bool { return l.isAbridged() && l.CutsLast }
 
 // size returns the width of a text. Programs get columns that are aligned by characters, which is how they cut a line.
 func (l *layout) size(text string) int {
@@ -129,35 +162,52 @@ func (l *layout) size(text string) int {
 	return cells(text)
 }
 
+// quotedOrNot matches a text in quotation marks, as %q writes it, or the text between two such.
+var quotedOrNot = regexp.MustCompile(`"(\\.|[^"\\])*"|[^"]+`)
+
 func (l *layout) shown(c Cell) Cell {
-	if l.width > 0 && l.IsAbridged {
-		c.Text = abbrev.Shorten(c.Text)
+	if l.isAbridged() && !c.IsWhole {
+		c.Text = quotedOrNot.ReplaceAllStringFunc(c.Text, func(part string) string {
+			if part[0] == '"' {
+				return part
+			}
+			return abbrev.Shorten(part)
+		})
 	}
 	return c
 }
 
-// fit leaves out as few optional columns as it has to, and reports whether the rows then fit. The last column is never optional.
-func (l *layout) fit() bool {
+// fitted returns the layout without as few optional columns as it has to lose, or nil if it does not fit even then. The last
+// column is never optional.
+func (l *layout) fitted() *layout {
 	if l.width == 0 || l.Headings == nil {
-		return true
+		return l
 	}
+	fitted := &layout{l.Table, l.width, slices.Clone(l.columns)}
 	for _, heading := range l.Optional {
-		if !l.IsAbridged || l.hasRoom() {
-			break
+		if l.IsAbridged && !fitted.hasRoom() {
+			fitted.columns = slices.DeleteFunc(fitted.columns, func(c column) bool { return l.Headings[c.index] == heading })
 		}
-		l.columns = slices.DeleteFunc(l.columns, func(c column) bool { return l.Headings[c.index] == heading })
 	}
-	return l.hasRoom()
+	if !fitted.hasRoom() {
+		return nil
+	}
+	return fitted
+}
+
+// room returns the cells that the other columns leave for the last one.
+func (l *layout) room() int {
+	room := l.width
+	for _, c := range l.columns[:len(l.columns)-1] {
+		room -= c.width + len(columnGap)
+	}
+	return room
 }
 
 // hasRoom reports whether the last column fits as it is, or can be wrapped in the room that the others leave.
 func (l *layout) hasRoom() bool {
-	last := len(l.columns) - 1
-	room := l.width
-	for _, c := range l.columns[:last] {
-		room -= c.width + len(columnGap)
-	}
-	return room >= min(l.columns[last].width, max(l.columns[last].pieceWidth, minRoom))
+	last := l.columns[len(l.columns)-1]
+	return l.room() >= min(last.width, max(last.pieceWidth, minRoom))
 }
 
 func (l *layout) line(row []Cell) string {
@@ -172,5 +222,9 @@ func (l *layout) line(row []Cell) string {
 	if row[last].Text == "" {
 		return strings.TrimRight(label.String(), " ") + "\n"
 	}
-	return strings.TrimRight(wrapCell(label.String(), l.shown(row[last]), l.width), " ") + "\n"
+	c := l.shown(row[last])
+	if l.cutsLast() && cells(c.Text) > l.room() {
+		c.Text = cut(c.Text, l.room()-1) + "…"
+	}
+	return strings.TrimRight(wrapCell(label.String(), c, l.width), " ") + "\n"
 }

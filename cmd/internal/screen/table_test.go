@@ -52,9 +52,8 @@ address  /ip4/10.0.0.2/tcp/9470
 reason   connection lost: stream reset
          by the peer
 
-peer     -
-name     anna
-address  -
+PEER  NAME  ADDRESS  REASON
+-     anna  -
 `,
 	} {
 		if got := written(t, table, width, rows...); got != want {
