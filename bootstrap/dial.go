@@ -165,9 +165,10 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 			next = earlier(next, until)
 		}
 	}
+	limit := c.otherDialLimit()
 	for _, p := range c.chooseDials(due, now) {
 		switch {
-		case !p.required() && running >= maxOtherDials:
+		case !p.required() && running >= limit:
 			continue // handleDial calls again
 		case c.cfg.Network.Banned(p.ID):
 			c.skipRefused(p, now)

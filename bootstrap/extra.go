@@ -32,12 +32,20 @@ func (e *extraConnection) postpone(now time.Time) {
 	e.due = now.Add(minExtraPause + mrand.N(maxExtraPause-minExtraPause))
 }
 
-// hasEnoughPeers reports whether the outbound slots are full, and enoughPeers are announced or connected. The other peers
-// of the book do not count, because a small class may remember many that have left.
-func (c *Connector) hasEnoughPeers() bool {
-	if len(c.outbound) < maxOutbound {
-		return false
+func (c *Connector) hasEnoughPeers() bool { return len(c.outbound) >= maxOutbound && c.isInCrowd() }
+
+// otherDialLimit returns how many peers that are not required may be dialled at once. In a crowd, a dial that has filled
+// an outbound slot is not replaced, or a dozen would still be under way when the last slot is filled.
+func (c *Connector) otherDialLimit() int {
+	if c.isInCrowd() {
+		return maxOtherDials - len(c.outbound)
 	}
+	return maxOtherDials
+}
+
+// isInCrowd reports whether enoughPeers are announced or connected. The other peers of the book do not count, because a
+// small class may remember many that have left.
+func (c *Connector) isInCrowd() bool {
 	present := len(c.host.Network().Peers())
 	for id, p := range c.book.peers {
 		if present >= enoughPeers {
