@@ -97,7 +97,7 @@ type isolation struct {
 }
 
 const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
-	"lp2pnode peers shows each error, and how to forget a peer that has left for good"
+	"lp2pnode peers --missing shows each error, and how to forget a peer that has left for good"
 
 // Isolation returns the problem and what to do, if the node has tried for some seconds, and has reached
 // none of the peers that it remembers. Otherwise both are empty. It may be called at any time.

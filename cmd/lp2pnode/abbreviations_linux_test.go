@@ -65,7 +65,7 @@ func TestListedIdentifiersCanBeTypedBack(t *testing.T) {
 	for list, columns := range map[string][][]string{
 		"blocks --from-height 1": {block}, // The miner is "this node".
 		"block 1":                {mined, sender, file},
-		"forks":                  {block},
+		"forks":                  {block, account},
 		"pool":                   {pending, sender},
 		"peers":                  {account},
 		"records":                {sender, mined, file},

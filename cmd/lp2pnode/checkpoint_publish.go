@@ -179,7 +179,7 @@ func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher, m
 		case err != nil:
 			fmt.Fprintf(p.err, "lp2pnode: %s; trying again in %s\n", printable(withHint(err)), p.interval)
 		case hasFailed:
-			fmt.Fprintln(p.err, "lp2pnode: the node answers, and publishing works again")
+			fmt.Fprintln(p.err, "lp2pnode: publishing works again")
 		}
 		hasFailed = err != nil
 		metrics.Observe(report, err, time.Now())

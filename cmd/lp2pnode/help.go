@@ -91,7 +91,7 @@ var alternatives = map[string]string{
 	"mine":       "lp2pnode without a command starts a node, which mines",
 	"init":       "a node needs no preparation; start it with lp2pnode",
 	"stop":       "press Ctrl-C in the terminal of the node, or run systemctl stop lp2pnode",
-	"id":         "lp2pnode status shows the peer id",
+	"id":         "lp2pnode status shows the peer id at the end of the address",
 	"info":       "lp2pnode status shows the state of the node",
 	"logs":       "the node logs in its own terminal; for a service, run journalctl -u lp2pnode",
 	"balance":    "lp2pnode account shows your balance",

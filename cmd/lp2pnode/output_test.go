@@ -63,8 +63,8 @@ func TestAReasonDoesNotCrowdOutThePeersOnATerminal(t *testing.T) {
 		const want = `PEER       NAME      STATE      SINCE   HEIGHT  LATENCY  FOUND
 12D3KooWA  北京节点  connected  0s ago  0       -        through another peer
 
-PEER       NAME  STATE         SINCE   REASON
-12D3KooWB  -     disconnected  0s ago  connection lost
+PEER       NAME  STATE         SINCE   FOUND  REASON
+12D3KooWB  -     disconnected  0s ago  -      connection lost
 `
 		if err != nil || b.String() != want {
 			t.Errorf("want\n%s\ngot %v and\n%s", want, err, &b)

@@ -79,8 +79,12 @@ func printPeers(out *printer, peers []client.Peer) {
 		}
 		agent, name, _ := strings.Cut(p.Agent, " ")
 		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"),
-			cmp.Or(strings.TrimPrefix(foundText(p.FoundBy, p.Announced), "found "), "-"), peerReason(p))
+			foundCell(p), peerReason(p))
 	}
+}
+
+func foundCell(p client.Peer) string {
+	return cmp.Or(strings.TrimPrefix(foundText(p.FoundBy, p.Announced), "found "), "-")
 }
 
 // peerReason says why a peer left, was refused, was penalized or is not asked for blocks.
@@ -259,7 +263,7 @@ bootstrap peers until it has the list.`,
 The first node starts with --members-only and becomes the network's owner. Only the owner can invite
 other nodes and change the member list. Changes reach all members within seconds.`,
 		Example: "  lp2pnode member list",
-	}, list, add, remove)
+	}, list, c.withWide(add), c.withWide(remove))
 }
 
 func printMembers(out *printer, group *client.Members) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	peerproblems "github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // printPeersOnce is the output of peers on a terminal, where each peer has one row. Those about which there is something
@@ -19,15 +20,18 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 	var ordinary []client.Peer
 	var others [][]any
 	for _, p := range peers {
+		if at := slices.IndexFunc(d.Missing, func(m client.MissingPeer) bool { return m.ID == p.ID }); at >= 0 && p.Reason == string(reputation.ReasonClosed) {
+			p.Reason = peerproblems.Brief(d.Missing[at].Error) // Why it stays away says more than that it has left.
+		}
 		if why := briefReason(p); why != "" || p.State == client.PeerDisconnected {
-			others = append(others, []any{p.ID, cmp.Or(peerName(p), "-"), p.State, ago(p.Since), why})
+			others = append(others, []any{p.ID, cmp.Or(peerName(p), "-"), p.State, ago(p.Since), foundCell(p), why})
 		} else {
 			ordinary = append(ordinary, p)
 		}
 	}
 	for _, m := range d.Missing {
 		if !slices.ContainsFunc(peers, func(p client.Peer) bool { return p.ID == m.ID }) {
-			others = append(others, []any{cmp.Or(m.ID, m.Address, m.Entry), "-", "missing", "-", peerproblems.Brief(m.Error)})
+			others = append(others, []any{peerproblems.Label(m.ID, m.Entry, m.Address), "-", "missing", "-", "-", peerproblems.Brief(m.Error)})
 		}
 	}
 	if len(ordinary) > 0 {
@@ -40,7 +44,7 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 		if len(ordinary) > 0 {
 			out.printf("\n")
 		}
-		out.headings("PEER", "NAME", "STATE", "SINCE", "REASON").abridge("SINCE")
+		out.headings("PEER", "NAME", "STATE", "SINCE", "FOUND", "REASON").abridge("SINCE", "FOUND")
 		for _, row := range others {
 			out.row(row...)
 		}

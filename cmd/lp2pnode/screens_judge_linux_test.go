@@ -280,8 +280,10 @@ func (j *screenJudge) checkEdges(line string) {
 	if at := strings.Index(line, `{"`); at >= 0 {
 		unbreakable = append(unbreakable, []int{at, at + jsonLength(line[at:])})
 	}
-	if value, isSetting := strings.CutPrefix(line, "value    "); isSetting && json.Valid([]byte(value)) { // as config shows it
-		unbreakable = append(unbreakable, []int{len(line) - len(value), len(line)})
+	label, value, _ := strings.Cut(line, "  ")
+	isSetting := label == "value" || j.root.Flags().Lookup(label) != nil // as config shows it
+	if isSetting && json.Valid([]byte(value)) {
+		unbreakable = append(unbreakable, []int{len(line) - len(strings.TrimSpace(value)), len(line)})
 	}
 	for edge := screenColumns; edge < uniseg.StringWidth(line); edge += screenColumns {
 		hasEdge := func(span []int) bool {

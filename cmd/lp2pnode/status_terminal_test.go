@@ -81,15 +81,15 @@ func TestEachPeerAppearsOnceOnATerminal(t *testing.T) {
 		{ID: "A", State: client.PeerConnected, Agent: "x desk-19", FoundBy: "inbound", Events: []client.PeerEvent{{Event: "disconnected"}}},
 		{ID: "B", State: client.PeerConnected, Agent: "x desk-2", FoundBy: "inbound", Announced: true},
 		{ID: "C", State: client.PeerConnected, Agent: "x desk-3", FoundBy: "bootstrap", Announced: true},
-		{ID: "D", State: client.PeerDisconnected, Agent: "x desk-4", Reason: "no answer", Detail: "read pulse: i/o timeout"},
+		{ID: "D", State: client.PeerDisconnected, Agent: "x desk-4", Reason: "closed", Detail: "read pulse: i/o timeout"},
 		{ID: "E", State: client.PeerConnected, Agent: "x desk-5", Events: []client.PeerEvent{{Event: "dropped", Reason: "signed", At: since}}},
 		{ID: "F", State: client.PeerConnected, Agent: "x desk-6", Events: []client.PeerEvent{{Event: "penalized", Reason: "bad block", At: since}}},
 		{ID: "G", State: client.PeerConnected, Agent: "x desk-7", PausedUntil: time.Now().Add(time.Hour), PauseReason: "busy"},
 	}
-	d := &client.Discovery{Missing: []client.MissingPeer{{ID: "D"}, {ID: "H", Error: "/ip4/10.0.0.1/tcp/1: refused; /ip6/::1: more"}}}
+	d := &client.Discovery{Missing: []client.MissingPeer{{ID: "D", Error: "no answer"}, {ID: "H", Error: "/ip4/10.0.0.1/tcp/1: refused; /ip6/::1: more"}}}
 	got := printedAt(120, func(out *printer) { printPeersOnce(out, peers, d) })
 	const want = `^PEER.*FOUND\nB .*by mDNS\nC .*by --bootstrap\nA .*it dialled first\n\nPEER.*REASON\nD .*no answer\nE .*signed\n` +
-		`F .*bad block\nG .*busy\nH .*missing +- +refused\n\n.*2 peers.*--missing.\n$`
+		`F .*bad block\nG .*busy\nH .*missing[ -]+refused\n\n.*2 peers.*--missing.\n$`
 	if !regexp.MustCompile(want).MatchString(got) {
 		t.Errorf("got:\n%s", got)
 	}

@@ -39,7 +39,7 @@ func cleanerAt(command, place, name string, clean cleaner) cleaner {
 func listFor(place string) string {
 	family, _, _ := strings.Cut(place, " ")
 	switch {
-	case strings.HasSuffix(place, " --key"), family == "send":
+	case strings.HasSuffix(place, " --key"), family == "send", strings.HasPrefix(place, "writer add "), strings.HasPrefix(place, "organisation add "):
 		return "key list"
 	case family == "peers", place == "ban add PEER", place == "member add PEER":
 		return "peers"

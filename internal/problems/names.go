@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // EndlessGrace is the grace period of a peer that is meant to be absent, so that no warning names it.
@@ -68,4 +70,13 @@ func LogAttrs(key string, subjects []Subject) (attrs []any) {
 		attrs = append(attrs, "names", Names(labels))
 	}
 	return attrs
+}
+
+// Label returns what stands for a missing peer without a name. That is the address of a bootstrap entry, which the user may
+// have mistyped, and otherwise the abbreviated ID.
+func Label(id, entry, address string) string {
+	if entry == "" && id != "" {
+		return abbrev.Shorten(id)
+	}
+	return strings.TrimSuffix(cmp.Or(entry, address), "/p2p/"+id)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -169,22 +168,30 @@ func (c *checker) describeUnreached(peers []client.MissingPeer) absence {
 	first := peers[0]
 	subjects, names := c.identifyMissing(peers)
 	a := absence{line: Result{Check: "peers", Found: first.String(), Fix: first.Fix}, subjects: subjects}
-	if first.Entry == "" { // Otherwise the user has to check the address.
+	if first.Entry == "" || c.nameOf(first.ID) == "" { // Otherwise only the error has the address, which the user has to check.
 		first.Error = problems.Brief(first.Error)
 	}
 	if len(peers) > 1 || c.nameOf(first.ID) != "" {
 		a.line.Found = describe(names, "not connected", first.Error)
 	}
 	if slices.ContainsFunc(peers, func(m client.MissingPeer) bool { return m.Fix != first.Fix }) {
-		a.line.Fix = generalFix(first)
+		a.line.Fix = generalFix(first) + "; lp2pnode peers --missing has the IDs"
 	}
 	return a
 }
 
 func (c *checker) identifyMissing(peers []client.MissingPeer) (subjects, names []string) {
+	uses := map[string]int{}
+	for _, m := range peers {
+		uses[c.nameOf(m.ID)]++
+	}
 	for _, m := range peers {
 		subjects = append(subjects, m.ID, m.Entry)
-		names = append(names, cmp.Or(c.nameOf(m.ID), m.Entry, abbrev.Shorten(m.ID), m.Address))
+		name := c.nameOf(m.ID)
+		if name == "" || uses[name] > 1 && !c.isValidator(m.ID) { // The validators of one organisation share its name.
+			name = strings.TrimSpace(name + " " + problems.Label(m.ID, m.Entry, m.Address))
+		}
+		names = append(names, name)
 	}
 	return subjects, names
 }

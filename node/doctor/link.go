@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net"
+	"regexp"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -12,12 +13,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
+// virtualLink matches the interfaces of VPNs and virtual machines, which keep their carrier without a cable.
+var virtualLink = regexp.MustCompile(`^(tun|utun|tap|wg|tailscale|zt|vmnet|vboxnet|virbr)`)
+
 // deadLinks returns the interfaces that could lead to other machines, if none of them has a carrier. Beside one that
 // works, an interface without a carrier proves nothing, because most laptops have one.
 func deadLinks(interfaces []netif.Interface) (names []string) {
 	for _, i := range interfaces {
 		switch {
-		case i.Flags&net.FlagLoopback != 0, i.ForContainers():
+		case i.Flags&net.FlagLoopback != 0, i.ForContainers(), virtualLink.MatchString(i.Name):
 		case i.Flags&net.FlagRunning != 0:
 			return nil
 		default:

@@ -15,7 +15,7 @@ func TestLinkIsLostOnlyIfNoInterfaceHasACarrier(t *testing.T) {
 	named := func(name string, flags net.Flags) netif.Interface {
 		return netif.Interface{Interface: net.Interface{Name: name, Flags: flags}}
 	}
-	offline := []netif.Interface{named("lo", net.FlagLoopback|net.FlagRunning), named("docker0", net.FlagRunning), named("eth0", net.FlagUp)}
+	offline := []netif.Interface{named("lo", net.FlagLoopback|net.FlagRunning), named("docker0", net.FlagRunning), named("wg0", net.FlagRunning), named("eth0", net.FlagUp)}
 	if got := deadLinks(offline); !slices.Equal(got, []string{"eth0"}) {
 		t.Errorf("offline: got %q", got)
 	}
@@ -57,5 +57,13 @@ func TestOwnLinkComesBeforeAllOtherCauses(t *testing.T) {
 	}}
 	if got := c.byCause(c.checkInterfaces(t.Context())); len(got) != 2 || !strings.Contains(got[0].Found, "eth0") {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAbsentPeersCanBeToldApart(t *testing.T) {
+	c := &checker{peers: []client.Peer{{ID: "a", Agent: "x desk"}, {ID: "b", Agent: "x desk"}, {ID: "c", Agent: "x door"}}}
+	_, names := c.identifyMissing([]client.MissingPeer{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d", Entry: "/dns4/d/tcp/1/p2p/d"}, {ID: "e", Address: "/ip6/::1"}})
+	if got := strings.Join(names, ", "); got != "desk a, desk b, door, /dns4/d/tcp/1, e" {
+		t.Error(got)
 	}
 }

@@ -69,7 +69,7 @@ function storeFacts({ store, notes = [] }) {
   if (!store) return [];
   const left = store.days_left === undefined ? "" : ` The disk is full in ${timeLeft(store.days_left)}.`;
   const growth = store.growth_unknown
-    ? "The growth is shown once the ledger is an hour old."
+    ? "The growth is shown once the node has measured an hour of the ledger."
     : `It grows by about ${bytes(store.growth_per_day)} a day.${left}`;
   const advice = notes.filter((n) => n.code === "disk_forecast").map((n) => ` Advice: ${n.fix}.`).join("");
   const [first, ...others] = (store.organisations ?? []).map((o) => `${o.name} ${Math.round(100 * o.share)}%`);

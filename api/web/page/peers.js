@@ -195,11 +195,12 @@ function absentTable(others, missing) {
   const met = others.map((p) => {
     const wanted = missing.find(({ id }) => id === p.id);
     const isOrdinary = p.state === "disconnected" && !lastPenalty(p);
+    const why = wanted && p.reason === "closed" ? briefError(wanted) : p.reason;
     const details = [...isOrdinary ? [reason(p)] : [], ...wanted ? missingDetails(wanted) : [`Address: ${p.address || "unknown"}`]];
     return [
       h("span", { class: "note" }, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
       h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state),
-      h("div", { "data-key": p.id }, fold(isOrdinary && p.reason ? p.reason : reason(p), details), droppedGossip(p)),
+      h("div", { "data-key": p.id }, fold(isOrdinary && why ? why : reason(p), details), droppedGossip(p)),
       ago(Date.parse(p.since)),
       howFound(p),
     ];
