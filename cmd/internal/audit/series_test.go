@@ -246,6 +246,12 @@ func TestSeriesFindsLogsInOrdinaryForms(t *testing.T) {
 	expect(t, r.verify(t, always).Verdict, record.NotProved, record.CodeUnreadable)
 }
 
+func TestSeriesAcceptsAHardLinkToTheCurrentFile(t *testing.T) {
+	r := newRecorder(t, "dated").record(4).save()
+	check(os.Link(r.logPath(4), filepath.Join(r.dir, "logs", "web.log")))
+	expect(t, r.verify(t, always).Verdict, record.Valid)
+}
+
 func TestSeriesRefusesWhatIsNoSeries(t *testing.T) {
 	r := newRecorder(t, "logrotate").record(1).save()
 	for path, want := range map[string]string{r.dir: "is a directory", r.logPath(1): "not the receipt file of a log", r.logPath(1) + "x": "app.logx"} {
