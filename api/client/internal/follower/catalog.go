@@ -74,6 +74,9 @@ type catalog struct {
 	ownEntry *entry      // that of the present log; nil while its file has not been seen as rotated
 	locating bool        // the receipt file has lines, and their file is not found yet
 
+	strays map[string]strayFile // the matches of a pattern that are no files of the log, by their paths
+	denied []string             // the directories that a warning has named
+
 	hasNewPath   bool // no scan has succeeded since the log got its path or pattern
 	hasSuggested bool // a warning has named the pattern for a dated log
 
@@ -137,6 +140,7 @@ func (c *catalog) scan(ctx context.Context) (err error) {
 		return batchfile.CauseOr(ctx, err)
 	}
 	c.hasNewPath = false
+	c.noteDenied()
 	c.noteStrays()
 	c.noteGone()
 	c.noteSimilar()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
@@ -94,4 +95,17 @@ func firstLines(f listed) map[string]bool {
 		lines[strings.TrimRight(line, "\r\n")] = true
 	}
 	return lines
+}
+
+// warnOfTruncation reports a running log that has lost its text, although it is still the same file.
+func (c *catalog) warnOfTruncation(path string) {
+	c.warn(fmt.Errorf("%s was truncated or rewritten in place, as by logrotate's copytruncate, which can lose lines that no audit will miss: let its program begin a new file instead", path))
+}
+
+// noteTruncation warns if the present log was copied and truncated while the follower was stopped. was is the stamp that its
+// file had, and now the one that has its text. A compressed copy proves nothing, because a new file may reuse the inode.
+func (c *catalog) noteTruncation(was stamp, now *batchfile.Source) {
+	if now.Format == "" && stampOf(c.files.live).sameInode(was) && !stampOf(now.Info).sameInode(was) {
+		c.warnOfTruncation(c.logFile)
+	}
 }

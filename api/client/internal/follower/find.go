@@ -164,12 +164,14 @@ func (c *catalog) findRecorded(ctx context.Context, receiptFile io.ReaderAt, rec
 		return nil, err
 	}
 	var failed error
+	was := c.Own
 	log, err := c.find(int64(min(recorded, markBytes))*2, func(log *batchfile.Source) int64 {
 		n, err := recordedBytes(ctx, batchfile.FromStart(ctx, receiptFile), recorded, log)
 		failed = errors.Join(failed, err)
 		return n
 	})
 	if log != nil {
+		c.noteTruncation(was, log)
 		return log, nil
 	}
 	return nil, errors.Join(err, failed)
@@ -248,7 +250,7 @@ func (w *follower) takeNext(ctx context.Context) (*batchfile.Source, error) {
 			if log != nil || errors.Is(err, errMoved) || ctx.Err() != nil {
 				return log, err
 			}
-			if c.isCurrent(e) { // its lines wait until it can be read
+			if e.Path == c.currentMatch() { // its lines wait until it can be read
 				return nil, err
 			}
 			w.warn(fmt.Errorf("the rotated log %s is not recorded, so the next log begins as restarted: %w", f.path, err))

@@ -37,24 +37,34 @@ func currentFile(logFile, receiptFile string) string {
 		return logFile
 	}
 	files, _ := n.list("", resolveDir(receiptFile)) // a scan returns the error
-	return files.newest()
+	return newest(files.rotated, nil)
 }
 
-// newest returns the path of the last uncompressed file whose name fits. It returns "" if there is none, or
+// newest returns the path of the last uncompressed match that is no stray by its name. It returns "" if there is none, or
 // if a compressed one has a later name. A later time says nothing, because the compression may have set it.
-func (l listing) newest() string {
-	files := withoutCopies(l.rotated)
-	sortByAge(files)
-	for i, f := range slices.Backward(files) {
-		if f.path != logname.Uncompressed(f.path) {
-			continue
+func newest(matches []listed, plainPaths []string) string {
+	files := withoutCopies(matches)
+	sortMatches(files)
+	last := -1
+	for i, f := range files {
+		isStray := last >= 0 && classify(matchOf(f), asPresent(files[last], plainPaths)) == stray
+		if f.path == logname.Uncompressed(f.path) && !isStray {
+			last = i
 		}
-		if slices.ContainsFunc(files[i+1:], func(later listed) bool { return isNamedOlder(f.path, later.path, "") }) {
-			return ""
-		}
-		return f.path
 	}
-	return ""
+	if last < 0 || slices.ContainsFunc(files[last+1:], func(later listed) bool { return isNamedOlder(files[last].path, later.path, "") }) {
+		return ""
+	}
+	return files[last].path
+}
+
+// currentMatch returns the file to which the program writes, or "" if there is none or the log is no pattern.
+func (c *catalog) currentMatch() string {
+	if !c.followsPattern() {
+		return ""
+	}
+	isStray := func(f listed) bool { _, found := c.strays[f.path]; return found }
+	return newest(slices.DeleteFunc(slices.Clone(c.files.rotated), isStray), c.names.Paths)
 }
 
 func (c *catalog) followsPattern() bool { return c.names.pattern != "" }
@@ -67,11 +77,8 @@ func (c *catalog) livePath() string {
 	return c.logFile
 }
 
-// isCurrent reports whether an entry is the one of a pattern's files to which the program writes.
-func (c *catalog) isCurrent(e *entry) bool { return c.followsPattern() && e.Path == c.files.newest() }
-
 // watchMatches returns the stamps of all matches. The times of the directories would not do, because a program
-// may write its first line later, or reuse a file. The growth of a file that waits anyway is worth no scan.
+// may write its first line later, or reuse a file. The growth of a stray, or of a file that waits anyway, is worth no scan.
 func (c *catalog) watchMatches() (stamps []stamp) {
 	waits := map[string]bool{}
 	for _, e := range c.Entries {
@@ -81,7 +88,7 @@ func (c *catalog) watchMatches() (stamps []stamp) {
 	for _, path := range paths {
 		info, _ := os.Stat(path) // a scan reports the error
 		s := stampOf(info)
-		if waits[path] {
+		if _, isStray := c.strays[path]; waits[path] || isStray {
 			s = stamp{Inode: s.Inode}
 		}
 		stamps = append(stamps, s)
@@ -96,20 +103,6 @@ func (c *catalog) hasLaterMatch() bool {
 		isBeingRead := e == c.ownEntry && c.own != nil
 		return e.Waiting && !e.isGone() && !isBeingRead
 	})
-}
-
-// isEarlierMatch reports whether a new file of a pattern is older than the present log, like one that was
-// restored or edited. Dates in the names decide, and otherwise the times do.
-func (c *catalog) isEarlierMatch(f listed) bool {
-	if e := c.latest(); e != nil && !e.isGone() && logname.Parse(e.Path).HasDate() {
-		switch {
-		case c.precedes(f.path, e.Path):
-			return true
-		case c.precedes(e.Path, f.path):
-			return false
-		}
-	}
-	return c.Own != stamp{} && f.stamp().isOlder(c.Own)
 }
 
 // risesToNext reports whether the next file of a pattern follows the last one only if their counters ascend,
@@ -134,7 +127,7 @@ func (c *catalog) suggestPattern() {
 		return
 	}
 	c.hasSuggested = true
-	c.warn(fmt.Errorf("only %s is followed: if its program goes on in a file with the next date, follow the pattern '%s' instead, with the quotes", c.logFile, pattern))
+	c.warn(fmt.Errorf("only %s is followed: if its program goes on in a file with the next date, follow the pattern \"%s\" instead, with the quotes", c.logFile, pattern))
 }
 
 // hasNewerMatch reports whether a match of a pattern was written after the log, and is none of its rotated files.

@@ -252,7 +252,7 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 		d.add("a-other.log", "x\n")
 		d.add(second, "c\n")
 		d.add("a-other.log", "y\n")
-		d.want("a | b c | x y", "", second+" received more lines")
+		d.want("a | b c", "first rotated", "a-other.log matches the pattern, but is not recorded")
 	})
 	withDatedLog(t, "nothing matches at first", func(d *datedLog) {
 		d.follow(pattern)
@@ -338,7 +338,7 @@ func TestASingleDatedFileGetsAWarningWithItsPattern(t *testing.T) {
 		d.add("a-2027-03-01.log", "before\n")
 		d.add("a-2027-03-02.log", "a\n")
 		d.follow("a-2027-03-02.log")
-		d.want("a", "first", "'"+d.path("a-*.log")+"'")
+		d.want("a", "first", `"`+d.path("a-*.log")+`"`)
 		want(d.t, strings.Count(d.warnings, "\n"), 1)
 		d.warnings = ""
 		d.add("a-2027-03-03.log", "b\n")
@@ -352,7 +352,7 @@ func TestASingleDatedFileGetsAWarningWithItsPattern(t *testing.T) {
 		d.want("a", "first")
 		d.follow("a-31.log")
 		d.add("a-01.log", "b\n")
-		d.want("a", "first", "'"+d.path("a-*.log")+"'")
+		d.want("a", "first", `"`+d.path("a-*.log")+`"`)
 	})
 }
 

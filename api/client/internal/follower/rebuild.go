@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
@@ -84,13 +85,12 @@ func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) 
 		}
 	}
 	isFirst := len(dated) == 0 && present != nil && !hasLines
-	current := ""
-	if c.followsPattern() {
-		current = c.files.newest()
-	}
+	current := c.currentMatch()
 	for i, e := range c.Entries {
 		if e.Waiting && !waits(i, e) && e.Path != current {
-			if e.Waiting = false; !isFirst {
+			e.Waiting = false
+			hasWrongDate := current != "" && logname.Parse(e.Path).IsDatedAhead(time.Unix(0, e.Stamp.Modified)) && c.precedes(current, e.Path)
+			if !isFirst || hasWrongDate {
 				w.warn(fmt.Errorf("no receipt file has the lines of %s, which is older than the present log: if you need them, record it with a receipt file of its own", e.Path))
 			}
 		}

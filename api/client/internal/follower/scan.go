@@ -39,6 +39,9 @@ type scanned struct {
 	isOwn      bool
 	entry      *entry // nil for a new file
 	floor      int    // the index of the latest entry that has an unchanged, older file; or -1
+
+	kind   matchKind // of a new file
+	copied digest    // the text that a new match shares with another one, or zero
 }
 
 // scan pairs the files of a listing with the entries of a catalog. Each entry covers one file,
@@ -64,7 +67,11 @@ func (c *catalog) update(ctx context.Context) error {
 			files = append(files, f)
 		}
 	}
-	sortByAge(files)
+	if c.followsPattern() {
+		sortMatches(files)
+	} else {
+		sortByAge(files)
+	}
 	s.pairUnchanged(files)
 	if err := s.read(ctx); err != nil || c.unsettled {
 		return err
@@ -73,6 +80,12 @@ func (c *catalog) update(ctx context.Context) error {
 	s.pairErased(ctx)
 	if s.findLatest(ctx) {
 		return errMoved
+	}
+	if c.followsPattern() {
+		s.classifyMatches(ctx)
+	}
+	if ctx.Err() != nil { // A comparison may have been cut short.
+		return ctx.Err()
 	}
 	if s.changesEntries() {
 		if err := c.checkListing(); err != nil {
@@ -192,6 +205,7 @@ func (c *catalog) mayBeGrowing(f listed) bool {
 func (s *scan) pairByContent() {
 	sameText := func(f *scanned, e *entry) bool { return e.Text.Length > 0 && f.text == e.Text }
 	for _, isSame := range []func(*scanned, *entry) bool{
+		s.hasGrownInPlace,
 		func(f *scanned, e *entry) bool { return sameText(f, e) && keepsTime(f, e) },
 		func(f *scanned, e *entry) bool { return sameText(f, e) && s.isLikely(f, e) },
 		func(f *scanned, e *entry) bool { return slices.Contains(f.starts, e.Text) && s.isLikely(f, e) },
@@ -215,6 +229,12 @@ func (s *scan) pairByContent() {
 			}
 		}
 	}
+}
+
+// hasGrownInPlace reports whether a dated match is still the file of an entry, so that a copy of it is not taken for that.
+func (s *scan) hasGrownInPlace(f *scanned, e *entry) bool {
+	isSameFile := f.path == e.Path && f.stamp().Inode == e.Stamp.Inode && slices.Contains(f.starts, e.Text)
+	return isSameFile && s.followsPattern() && logname.Parse(f.path).HasDate()
 }
 
 // keepsTime reports whether a file has the time of an entry, which a program that compresses may round.
@@ -286,7 +306,7 @@ func (s *scan) commit() {
 	}
 	for i, f := range s.found {
 		switch {
-		case f.isOwn:
+		case f.isOwn, f.kind == stray:
 		case f.entry != nil:
 			s.refresh(f)
 		case s.names.fits(f.path):
@@ -300,6 +320,7 @@ func (s *scan) commit() {
 	}
 	clear(s.contents)
 	clear(s.damaged)
+	s.noteStrayMatches()
 }
 
 // digestOfLines returns the digest of the whole lines among the first bytes of a log.
@@ -315,7 +336,7 @@ func digestOfLines(head []byte) digest {
 // hasGap reports whether a file may have been rotated and removed since the last scan. Retention
 // removes the oldest files first, so that is not the case while the latest known file is still there.
 func (s *scan) hasGap() bool {
-	added := slices.DeleteFunc(s.unpairedFiles(), func(f *scanned) bool { return f.text.Length == 0 && !f.unreadable })
+	added := slices.DeleteFunc(s.unpairedFiles(), func(f *scanned) bool { return f.text.Length == 0 && !f.unreadable || f.kind == stray })
 	if s.Live.Length > 0 {
 		return !s.Live.mayBegin(s.liveHead) && len(s.liveHead)+len(added) > 0 && !s.locating && !s.hasRotatedLive()
 	}
@@ -358,7 +379,7 @@ func (s *scan) refresh(f *scanned) {
 func (s *scan) isEarlier(i int) bool {
 	f, latest := s.found[i], s.latest()
 	if s.followsPattern() {
-		return s.isEarlierMatch(f.listed)
+		return f.kind == olderLog
 	}
 	if s.Names.fits(f.path) {
 		return false

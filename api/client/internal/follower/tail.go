@@ -113,7 +113,13 @@ func (t *tail) poll(ctx context.Context) error {
 		return t.look(ctx)
 	}
 	before := stampOf(t.info)
-	hasText := t.reopen(isLive) && t.hasMarks()
+	isOpen := t.reopen(isLive)
+	hasText := isOpen && t.hasMarks()
+	hasLostText := isOpen && !hasText && !t.catalog.locating
+	// A busy log may have grown to its former size again. A rotated one that keeps its size is being shredded.
+	if hasLostText && (isLive || t.info.Size() < before.Size && t.catalog.followsPattern()) {
+		t.catalog.warnOfTruncation(t.path)
+	}
 	if t.catalog.own, t.catalog.locating = t.info, !hasText; !hasText {
 		t.catalog.own = nil
 	} else if isLive || stampOf(t.info) != before {

@@ -1,0 +1,61 @@
+package follower
+
+import (
+	"cmp"
+	"testing"
+	"time"
+)
+
+func TestWhatANewMatchIs(t *testing.T) {
+	const today, yesterday, wrong = "app-2027-03-14.log", "app-2027-03-13.log", "app-2027-12-31.log"
+	const short, long, empty = 10, markBytes, 0
+	noon := time.Date(2027, time.March, 14, 12, 0, 0, 0, time.UTC) // when the present file was modified
+	for name, row := range map[string]struct {
+		present, path string // the first is today unless it is given
+		age           time.Duration
+		copyOf        string
+		length        int64
+		isGone        bool
+		want          matchKind
+	}{
+		"the next day":                  {path: "app-2027-03-15.log", want: nextLog},
+		"after the clock was set back":  {path: "app-2027-03-15.log", age: 99 * time.Hour, want: nextLog},
+		"a new prefix":                  {path: "shop-2027-03-14.log", want: nextLog},
+		"an old file with a new prefix": {path: "shop-2027-03-14.log", age: 5 * time.Hour, want: olderLog},
+		"the plain name":                {path: "app.log", want: nextLog},
+		"a former name":                 {path: "latest.log", want: nextLog},
+		"an excerpt":                    {path: "app-errors.log", want: stray},
+		"one with a name as long":       {path: "app-exceptions.log", want: stray},
+		"one with a number":             {path: "app-500.log", want: stray},
+		"one beside a deleted log":      {path: "app-errors.log", isGone: true, want: stray},
+		"one beside a short date":       {present: "u_ex270314.log", path: "u_excerpt.log", want: stray},
+		"a log without dates":           {present: "app-x7.log", path: "app-errors.log", copyOf: "app-x7.log", length: long, want: nextLog},
+		"a random part like a date":     {present: "app-a120304f.log", path: "app-9be01c77.log", want: nextLog},
+		"a random part after a date":    {present: "app-2027-03-14-xq.log", path: "app-2027-03-14-be.log", copyOf: "app-2027-03-14-xq.log", length: short, want: nextLog},
+
+		"a copy":                        {path: "app-2027-03-14-copy.log", copyOf: today, length: short, want: stray},
+		"a copy in another directory":   {path: "old/" + today, copyOf: today, length: short, want: stray},
+		"a copy with today's date":      {path: "app-saved-2027-03-14.log", copyOf: yesterday, length: long, want: stray},
+		"a copy with a counter":         {path: "app-2027-03-14.1.log", copyOf: today, length: long, want: stray},
+		"a copy with the plain name":    {path: "app.log", copyOf: today, length: long, want: stray},
+		"a copy of a waiting day":       {path: "app-2027-03-15-copy.log", copyOf: "app-2027-03-15.log", length: short, want: stray},
+		"the same heading":              {path: "app-2027-03-14.1.log", copyOf: today, length: short, want: nextLog},
+		"an empty file":                 {path: "app-2027-03-14-copy.log", copyOf: today, length: empty, want: nextLog},
+		"a new day with the same text":  {path: "app-2027-03-15.log", copyOf: today, length: long, want: nextLog},
+		"the same with a new prefix":    {path: "shop-2027-03-15.log", copyOf: today, length: long, want: nextLog},
+		"a restored day":                {path: yesterday, want: olderLog},
+		"today after a wrong date":      {present: wrong, path: today, want: nextLog},
+		"today before a wrong date":     {present: wrong, path: today, age: time.Hour, want: olderLog},
+		"yesterday after a wrong date":  {present: wrong, path: yesterday, want: olderLog},
+		"any day after a deleted log":   {path: yesterday, isGone: true, want: nextLog},
+		"an old file after a plain one": {present: "app.log", path: yesterday, age: 5 * time.Hour, want: olderLog},
+	} {
+		present := presentLog{
+			match: match{path: cmp.Or(row.present, today), modified: noon}, isGone: row.isGone, plainPaths: []string{"latest.log"},
+			begun: stamp{Modified: noon.Add(-3 * time.Hour).UnixNano()}, precedes: new(catalog).precedes,
+		}
+		if got := classify(match{row.path, noon.Add(time.Minute - row.age), row.length, row.copyOf}, present); got != row.want {
+			t.Errorf("%s: want kind %d, got %d", name, row.want, got)
+		}
+	}
+}

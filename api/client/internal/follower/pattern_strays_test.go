@@ -1,0 +1,143 @@
+package follower_test
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
+	const pattern, first, second = "a-*.log", "a-2027-03-02.log", "a-2027-03-03.log"
+	for stray, text := range map[string]string{"a-errors.log": "x\n", "a-2027-03-02 copy.log": "a\n"} {
+		for _, when := range []string{"before the start", "while it runs", "in an outage"} {
+			withDatedLog(t, stray+" "+when, func(d *datedLog) {
+				d.add(first, "a\n")
+				if when != "before the start" {
+					d.follow(pattern)
+				}
+				if when == "in an outage" {
+					d.stop()
+				}
+				d.add(stray, text)
+				if when == "before the start" {
+					d.follow(pattern)
+				}
+				d.add(first, "b\n")
+				d.stop()
+				d.follow(pattern)
+				d.add(stray, "note\n")
+				d.add(second, "a\n") // A new day may repeat a text.
+				d.remove(stray)
+				d.want("a b | a", "first rotated", stray+" matches the pattern, but is not recorded")
+			})
+		}
+	}
+	withDatedLog(t, "its warning recurs only if it grows", func(d *datedLog) {
+		d.add(first, "a\n")
+		d.follow(pattern)
+		d.add("a-still.log", "x\n")
+		for range 7 {
+			d.add("a-growing.log", "y\n")
+			logtest.Pass(9 * time.Minute)
+		}
+		d.want("a", "first", "follow it by its own name")
+		want(d.t, strings.Count(d.warnings, "a-still.log"), 1)
+		want(d.t, strings.Count(d.warnings, "a-growing.log"), 2)
+	})
+	withDatedLog(t, "a copy takes the place of its original", func(d *datedLog) {
+		d.add(first, "a\n")
+		d.rotated = d.path("old/a-*")
+		d.follow(pattern)
+		d.add("old/"+first, "a\n")
+		logtest.Pass(time.Minute)
+		d.remove(first)
+		d.add(second, "b\n")
+		d.want("a | b", "first rotated", "is a copy of a log")
+	})
+	withDatedLog(t, "a long heading is a copy only until it grows", func(d *datedLog) {
+		heading := strings.Repeat("h", 2000)
+		d.add(first, heading+"\na\n")
+		d.follow(pattern)
+		d.add("a-2027-03-02.1.log", heading+"\n")
+		d.add("a-2027-03-02.1.log", "b\n")
+		logtest.Pass(time.Minute)
+		d.want(heading+" a | "+heading+" b", "first rotated", "is a copy of a log")
+	})
+	withDatedLog(t, "the program returns to its undated name", func(d *datedLog) {
+		d.add("a-now.log", "a\n")
+		d.follow(pattern)
+		d.stop()
+		must(0, os.Rename(d.path("a-now.log"), d.path(first)))
+		d.follow(pattern)
+		d.add("a-now.log", "b\n")
+		d.want("a | b", "first rotated")
+	})
+}
+
+// In virtual time, today is 2000-01-01.
+func TestAWrongDateDoesNotStopTheRecording(t *testing.T) {
+	const pattern, before, wrong, today = "a-*.log", "a-1999-12-30.log", "a-2000-12-31.log", "a-2000-01-01.log"
+	for name, isOutage := range map[string]bool{"while it runs": false, "in an outage": true} {
+		withDatedLog(t, name, func(d *datedLog) {
+			d.add(before, "a\n")
+			d.follow(pattern)
+			if isOutage {
+				d.stop()
+			}
+			d.add(wrong, "b\n")
+			d.add(today, "c\n")
+			d.stop()
+			d.follow(pattern)
+			d.add(today, "d\n")
+			d.want("a | b | c d", "first rotated rotated")
+		})
+	}
+	withDatedLog(t, "before the start", func(d *datedLog) {
+		d.add(before, "a\n")
+		d.add(wrong, "b\n")
+		d.add(today, "c\n")
+		d.follow(pattern)
+		d.add(today, "d\n")
+		d.want("c d", "first", wrong)
+		want(d.t, strings.Count(d.warnings, "\n"), 1)
+	})
+	withDatedLog(t, "a day between the last two appears in an outage", func(d *datedLog) {
+		d.add("a-1999-12-28.log", "a\n")
+		d.follow(pattern)
+		d.add(today, "b\n")
+		d.stop()
+		d.add(before, "restored\n")
+		d.follow(pattern)
+		d.add(today, "c\n")
+		d.want("a | b c", "first rotated", before+" is not recorded")
+	})
+}
+
+func TestALogThatIsTruncatedInPlaceGetsOneWarning(t *testing.T) {
+	for _, row := range []struct {
+		name, log, next string
+		isOutage        bool
+	}{{"a name", "a.log", "b", false}, {"a busy log", "a.log", "much longer", false}, {"a pattern", "a.log*", "b", false}, {"an outage", "a.log", "b", true}} {
+		if row.isOutage && runtime.GOOS == "windows" { // It has no inodes.
+			continue
+		}
+		withDatedLog(t, row.name, func(d *datedLog) {
+			d.add("a.log", "first\n")
+			d.follow(row.log)
+			if row.isOutage {
+				d.stop()
+			}
+			logtest.AppendTo(d.path("a.log.1"), "first\n")
+			must(0, os.WriteFile(d.path("a.log"), []byte(row.next+"\n"), 0o600))
+			if row.isOutage {
+				d.follow(row.log)
+			}
+			d.want("first | "+row.next, "first rotated", "a.log was truncated")
+			want(d.t, strings.Count(d.warnings, "\n"), 1)
+		})
+	}
+}
