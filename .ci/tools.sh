@@ -101,6 +101,7 @@ tools_for_long_tiers() {
 	need strace
 	need_package liblog4j2-java test -e /usr/share/java/log4j-api.jar
 	need_server postgresql has_postgres
+	need journalctl systemd
 	need_server rsyslog test -x /usr/sbin/rsyslogd
 	need soffice libreoffice-writer-nogui
 	need pdfsig poppler-utils

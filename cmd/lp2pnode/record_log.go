@@ -25,7 +25,7 @@ type logFlags struct {
 }
 
 func (l *logFlags) addFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE as it grows and is rotated. For dated files, FILE is a pattern in quotes, such as 'app-*.log'.")
+	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE as it grows and is rotated. For dated files, FILE is a pattern in quotes, such as \"app-*.log\".")
 	cmd.Flags().StringVar(&l.rotated, "rotated", "", "With --follow, treat the files that match `GLOB` as the rotated logs of FILE.")
 	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, record the last line of FILE even if it does not end with a newline.")
 	cmd.Flags().DurationVar(&l.every, "every", 0, "With --lines, seal a batch at most once in this `DURATION`, such as 10s, instead of once per block.")
@@ -39,7 +39,7 @@ func (l *logFlags) addFlags(cmd *cobra.Command) {
 		if cmd.Flags().Changed("rotated") && !l.follow {
 			return usagef("--rotated is for a log that is followed: pass --lines and --follow too")
 		} else if cmd.Flags().Changed("rotated") && l.rotated == "" {
-			return usagef("--rotated is empty: pass a pattern in quotes, such as 'old/app.log.*'")
+			return usagef("--rotated is empty: pass a pattern in quotes, such as \"old/app.log.*\"")
 		}
 		return nil
 	}

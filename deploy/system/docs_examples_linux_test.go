@@ -38,7 +38,8 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
 	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`^psql |postgresql-\*`,                        // TestPostgreSQLIsRecorded
+	`journal-\*`,                                  // TestJournalIsRecorded
+	`^psql |postgresql-(\*|recorded)`,             // TestPostgreSQLIsRecorded
 	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
 	`^git clone REPOSITORY `,                      // the tests run in a clone
 }, "|"))

@@ -26,7 +26,7 @@ const loggingProgram = `exec >>"$0"; trap 'exec >>"$0"' USR1; echo $$ >"$1"
 i=0; while :; do i=$((i+1)); printf 'line %d ' $i; sleep 0.02; echo "of process $$"; done`
 
 // inLogManual returns the first group of a pattern in docs/logs.md.
-func inLogManual(t *testing.T, pattern string) string {
+func inLogManual(t testing.TB, pattern string) string {
 	found := regexp.MustCompile(pattern).FindStringSubmatch(textOf("../../docs/logs.md"))
 	if found == nil {
 		t.Fatalf("docs/logs.md has no %s", pattern)

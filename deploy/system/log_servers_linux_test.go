@@ -101,9 +101,10 @@ func newPostgres(t *testing.T) *postgres {
 		uid, _ := strconv.ParseUint(nobody.Uid, 10, 32) // They are numbers on Linux.
 		gid, _ := strconv.ParseUint(nobody.Gid, 10, 32)
 		p.owner = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-		p.sh("chown nobody data logs")
+		p.sh("chown nobody data")
 	}
 	p.expect(p.server("initdb", "--no-sync", "--no-locale", "--auth=trust", "--username=test"), 0)
+	p.followLogRecipe()
 	return p
 }
 
@@ -121,7 +122,7 @@ func (p *postgres) server(program string, args ...string) *exec.Cmd {
 }
 
 func (p *postgres) run() {
-	cmd := p.server("postgres", "-F", "-h", "", "-k", p.data, "--logging_collector=on", "--log_directory="+filepath.Dir(p.log), "--log_rotation_age=0")
+	cmd := p.server("postgres", "-F", "-h", "", "-k", p.data, "--log_rotation_age=0")
 	cmd.Stderr = p.t.Output()
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)

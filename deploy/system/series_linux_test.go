@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ type followed struct {
 	*archiveNetwork
 	program, dir, log, receipt string
 	rotations                  int
+	user                       *syscall.Credential // of the follower, or nil for that of the test
 }
 
 func newFollowed(n *archiveNetwork, program string) *followed {
@@ -37,6 +39,9 @@ func (f *followed) sh(line string) {
 func (f *followed) start() (kill func()) {
 	args := f.command("record", f.log, "--lines", "--follow", "--subject", "app-log", "--receipt", f.receipt).Args[1:]
 	follower := exec.Command(f.program, args...)
+	if f.user != nil {
+		f.dropPrivileges(follower)
+	}
 	follower.Stderr = f.t.Output()
 	return startKillable(f.t, follower)
 }
