@@ -50,7 +50,7 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 		}
 	}
 	if len(d.Missing) > 0 {
-		out.printf("\nThe node keeps dialling %s. For advice, run lp2pnode peers --missing.\n", count(len(d.Missing), "peer"))
+		out.printf("\nFor advice, run lp2pnode doctor. For each error, run lp2pnode peers --missing.\n")
 	}
 	printInterfaces(out, d.Interfaces)
 }

@@ -120,7 +120,7 @@ func (o *options) settings() []setting {
 		{"profile", "NAME", defaults.Laptop.Name, "Choose resource limits that suit the machine: pi, laptop or server.", text(o.setProfile)},
 		{"cache-mib", "MIB", "0", "Cache this many MiB of data read from disk. The node uses at least 12, because new data takes 8 of them. With 0, the profile decides.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
 		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Stop writing when free disk space falls below this many MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
-		{"max-peers", "N", "0", "Close the least useful connections when there are more than this number. With 0, the profile decides.", integer(defaults.MinPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
+		{"max-peers", "N", "0", "Close the least useful connections when there are more than this number, which is at least 48. With 0, the profile decides.", integer(defaults.MinPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
 		{"debug", "", "false", "Serve Go profiles under /debug/pprof/ to requests that carry the API token.", boolean(&o.debug)},
 		{"log-level", "LEVEL", "info", "Log messages at this level and above: debug, info, warn or error.", oneOf(func(s string) { _ = o.logLevel.UnmarshalText([]byte(s)) }, "debug", "info", "warn", "error")},
 		{"log-format", "FORMAT", "auto", "Write the log in this format: human, text or json. With auto, the node uses human on a terminal and text elsewhere.", oneOf(func(s string) { o.logFormat = s }, "auto", "human", "text", "json")},

@@ -89,7 +89,7 @@ func TestEachPeerAppearsOnceOnATerminal(t *testing.T) {
 	d := &client.Discovery{Missing: []client.MissingPeer{{ID: "D", Error: "no answer"}, {ID: "H", Error: "/ip4/10.0.0.1/tcp/1: refused; /ip6/::1: more"}}}
 	got := printedAt(120, func(out *printer) { printPeersOnce(out, peers, d) })
 	const want = `^PEER.*FOUND\nB .*by mDNS\nC .*by --bootstrap\nA .*it dialled first\n\nPEER.*REASON\nD .*no answer\nE .*signed\n` +
-		`F .*bad block\nG .*busy\nH .*missing[ -]+refused\n\n.*2 peers.*--missing.\n$`
+		`F .*bad block\nG .*busy\nH .*missing[ -]+refused\n\n.*doctor.*--missing.\n$`
 	if !regexp.MustCompile(want).MatchString(got) {
 		t.Errorf("got:\n%s", got)
 	}

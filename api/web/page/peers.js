@@ -199,7 +199,7 @@ function absentTable(others, missing) {
     const details = [...isOrdinary ? [reason(p)] : [], ...wanted ? missingDetails(wanted) : [`Address: ${p.address || "unknown"}`]];
     return [
       h("span", { class: "note" }, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
-      h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state),
+      h("span", { class: "tag side" }, p.state),
       h("div", { "data-key": p.id }, fold(isOrdinary && why ? why : reason(p), details), droppedGossip(p)),
       ago(Date.parse(p.since)),
       howFound(p),
