@@ -9,8 +9,14 @@ func kernels() (all []kernel) {
 	if cpuid.CPU.Supports(cpuid.SHA, cpuid.SSSE3, cpuid.SSE4) {
 		all = append(all, kernel{"SHA", 2, scanSHANI})
 	}
+	if cpuid.CPU.Supports(cpuid.AVX2) {
+		all = append(all, kernel{"AVX2", 8, func(seal *[32]byte, nonce, groups uint64, high uint32) uint64 {
+			c := newMidstate(seal, uint32(nonce>>32))
+			return scanAVX2(&c, uint32(nonce), groups, high)
+		}})
+	}
 	if cpuid.CPU.Supports(cpuid.AVX512F) {
-		all = append(all, kernel{"AVX-512", 16, func(seal *[32]byte, nonce, groups uint64, high uint32) uint64 {
+		all = append(all, kernel{"AVX-512", 32, func(seal *[32]byte, nonce, groups uint64, high uint32) uint64 {
 			c := newMidstate(seal, uint32(nonce>>32))
 			return scanAVX512(&c, uint32(nonce), groups, high)
 		}})
@@ -23,7 +29,12 @@ func kernels() (all []kernel) {
 //go:noescape
 func scanSHANI(seal *[32]byte, nonce, groups uint64, high uint32) (tried uint64)
 
-// scanAVX512 tries 16 nonces at a time, whose low words begin with low; see
+// scanAVX2 tries 8 nonces at a time, whose low words begin with low; see kernel.scan.
+//
+//go:noescape
+func scanAVX2(c *midstate, low uint32, groups uint64, high uint32) (tried uint64)
+
+// scanAVX512 tries 32 nonces at a time, whose low words begin with low; see
 // kernel.scan.
 //
 //go:noescape

@@ -100,27 +100,39 @@ DATA table<>+368(SB)/4, $0x9bdc06a7
 DATA table<>+372(SB)/4, $0xc19bf2b4
 DATA table<>+376(SB)/4, $0x00000000
 DATA table<>+380(SB)/4, $0x00000000
-DATA table<>+384(SB)/4, $0x00000010
-DATA table<>+388(SB)/4, $0x00000000
-DATA table<>+392(SB)/4, $0x00000000
-DATA table<>+396(SB)/4, $0x00000000
-DATA table<>+400(SB)/4, $0x00000000
-DATA table<>+404(SB)/4, $0x00000001
-DATA table<>+408(SB)/4, $0x00000002
-DATA table<>+412(SB)/4, $0x00000003
-DATA table<>+416(SB)/4, $0x00000004
-DATA table<>+420(SB)/4, $0x00000005
-DATA table<>+424(SB)/4, $0x00000006
-DATA table<>+428(SB)/4, $0x00000007
-DATA table<>+432(SB)/4, $0x00000008
-DATA table<>+436(SB)/4, $0x00000009
-DATA table<>+440(SB)/4, $0x0000000a
-DATA table<>+444(SB)/4, $0x0000000b
-DATA table<>+448(SB)/4, $0x0000000c
-DATA table<>+452(SB)/4, $0x0000000d
-DATA table<>+456(SB)/4, $0x0000000e
-DATA table<>+460(SB)/4, $0x0000000f
-GLOBL table<>(SB), RODATA|NOPTR, $464
+DATA table<>+384(SB)/4, $0x00000000
+DATA table<>+388(SB)/4, $0x00000001
+DATA table<>+392(SB)/4, $0x00000002
+DATA table<>+396(SB)/4, $0x00000003
+DATA table<>+400(SB)/4, $0x00000004
+DATA table<>+404(SB)/4, $0x00000005
+DATA table<>+408(SB)/4, $0x00000006
+DATA table<>+412(SB)/4, $0x00000007
+DATA table<>+416(SB)/4, $0x00000008
+DATA table<>+420(SB)/4, $0x00000009
+DATA table<>+424(SB)/4, $0x0000000a
+DATA table<>+428(SB)/4, $0x0000000b
+DATA table<>+432(SB)/4, $0x0000000c
+DATA table<>+436(SB)/4, $0x0000000d
+DATA table<>+440(SB)/4, $0x0000000e
+DATA table<>+444(SB)/4, $0x0000000f
+DATA table<>+448(SB)/4, $0x00000010
+DATA table<>+452(SB)/4, $0x00000011
+DATA table<>+456(SB)/4, $0x00000012
+DATA table<>+460(SB)/4, $0x00000013
+DATA table<>+464(SB)/4, $0x00000014
+DATA table<>+468(SB)/4, $0x00000015
+DATA table<>+472(SB)/4, $0x00000016
+DATA table<>+476(SB)/4, $0x00000017
+DATA table<>+480(SB)/4, $0x00000018
+DATA table<>+484(SB)/4, $0x00000019
+DATA table<>+488(SB)/4, $0x0000001a
+DATA table<>+492(SB)/4, $0x0000001b
+DATA table<>+496(SB)/4, $0x0000001c
+DATA table<>+500(SB)/4, $0x0000001d
+DATA table<>+504(SB)/4, $0x0000001e
+DATA table<>+508(SB)/4, $0x0000001f
+GLOBL table<>(SB), RODATA|NOPTR, $512
 
 // func scanSHANI(seal *[32]byte, nonce uint64, groups uint64, high uint32) (tried uint64)
 // Requires: SHA, SSE2, SSE4.1, SSSE3
@@ -501,1589 +513,6239 @@ done:
 	MOVQ SI, tried+32(FP)
 	RET
 
-// func scanAVX512(c *uint32, low uint32, groups uint64, high uint32) (tried uint64)
-// Requires: AVX, AVX512F
-TEXT ·scanAVX512(SB), NOSPLIT, $0-40
-	MOVQ         c+0(FP), AX
-	MOVL         low+8(FP), CX
-	VPBROADCASTD CX, Z0
-	VPADDD       table<>+400(SB), Z0, Z0
-	MOVL         high+24(FP), CX
-	VPBROADCASTD CX, Z1
-	MOVQ         groups+16(FP), DX
-	XORQ         BX, BX
-	TESTQ        DX, DX
-	JZ           none
+// func scanAVX2(c *uint32, low uint32, groups uint64, high uint32) (tried uint64)
+// Requires: AVX, AVX2
+TEXT ·scanAVX2(SB), $576-40
+	LEAQ  64(SP), AX
+	ANDQ  $-64, AX
+	MOVQ  c+0(FP), CX
+	MOVL  low+8(FP), DX
+	MOVL  high+24(FP), BX
+	MOVQ  groups+16(FP), SI
+	XORQ  DI, DI
+	TESTQ SI, SI
+	JZ    none
 
 group:
 	// State after round 9, to which the low word of the nonce is only added
-	VPBROADCASTD 512(AX), Z2
-	VPBROADCASTD 516(AX), Z3
-	VPBROADCASTD 520(AX), Z4
-	VPBROADCASTD 524(AX), Z5
-	VPBROADCASTD 528(AX), Z6
-	VPBROADCASTD 532(AX), Z7
-	VPBROADCASTD 536(AX), Z8
-	VPBROADCASTD 540(AX), Z9
-	VPADDD       Z0, Z2, Z2
-	VPADDD       Z0, Z6, Z6
-	VMOVDQA32    Z0, Z19
+	VMOVD        DX, X0
+	VPBROADCASTD X0, Y0
+	VPADDD       table<>+384(SB), Y0, Y0
+	VMOVDQA      Y0, 288(AX)
+	VPBROADCASTD 512(CX), Y1
+	VPBROADCASTD 516(CX), Y2
+	VPBROADCASTD 520(CX), Y3
+	VPBROADCASTD 524(CX), Y4
+	VPBROADCASTD 528(CX), Y5
+	VPBROADCASTD 532(CX), Y6
+	VPBROADCASTD 536(CX), Y7
+	VPBROADCASTD 540(CX), Y8
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y0, Y5, Y5
 
 	// Round 10
-	VPADDD.BCST 296(AX), Z9, Z9
-	VMOVDQA32   Z6, Z10
-	VPTERNLOGD  $0xca, Z8, Z7, Z10
-	VPADDD      Z10, Z9, Z9
-	VPRORD      $0x19, Z6, Z10
-	VPRORD      $0x06, Z6, Z11
-	VPRORD      $0x0b, Z6, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z10
-	VPTERNLOGD  $0xe8, Z4, Z3, Z10
-	VPADDD      Z10, Z9, Z9
-	VPRORD      $0x16, Z2, Z10
-	VPRORD      $0x02, Z2, Z11
-	VPRORD      $0x0d, Z2, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z9, Z9
+	VPBROADCASTD 296(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y9
+	VPSLLD       $0x15, Y5, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y5, Y9
+	VPSLLD       $0x07, Y5, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y9
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y9
+	VPSLLD       $0x13, Y1, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y1, Y9
+	VPSLLD       $0x0a, Y1, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 11
-	VPADDD.BCST 300(AX), Z8, Z8
-	VMOVDQA32   Z5, Z10
-	VPTERNLOGD  $0xca, Z7, Z6, Z10
-	VPADDD      Z10, Z8, Z8
-	VPRORD      $0x19, Z5, Z10
-	VPRORD      $0x06, Z5, Z11
-	VPRORD      $0x0b, Z5, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z10
-	VPTERNLOGD  $0xe8, Z3, Z2, Z10
-	VPADDD      Z10, Z8, Z8
-	VPRORD      $0x16, Z9, Z10
-	VPRORD      $0x02, Z9, Z11
-	VPRORD      $0x0d, Z9, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z8, Z8
+	VPBROADCASTD 300(CX), Y0
+	VPADDD       Y0, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y6, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x06, Y4, Y0
+	VPSLLD       $0x1a, Y4, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y4, Y9
+	VPSLLD       $0x15, Y4, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y4, Y9
+	VPSLLD       $0x07, Y4, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y1, Y2, Y9
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x02, Y8, Y0
+	VPSLLD       $0x1e, Y8, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y8, Y9
+	VPSLLD       $0x13, Y8, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y8, Y9
+	VPSLLD       $0x0a, Y8, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
 
 	// Round 12
-	VPADDD.BCST 304(AX), Z7, Z7
-	VMOVDQA32   Z4, Z10
-	VPTERNLOGD  $0xca, Z6, Z5, Z10
-	VPADDD      Z10, Z7, Z7
-	VPRORD      $0x19, Z4, Z10
-	VPRORD      $0x06, Z4, Z11
-	VPRORD      $0x0b, Z4, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z10
-	VPTERNLOGD  $0xe8, Z2, Z9, Z10
-	VPADDD      Z10, Z7, Z7
-	VPRORD      $0x16, Z8, Z10
-	VPRORD      $0x02, Z8, Z11
-	VPRORD      $0x0d, Z8, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z7, Z7
+	VPBROADCASTD 304(CX), Y0
+	VPADDD       Y0, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y5, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x06, Y3, Y0
+	VPSLLD       $0x1a, Y3, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y3, Y9
+	VPSLLD       $0x15, Y3, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y3, Y9
+	VPSLLD       $0x07, Y3, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y8, Y1, Y9
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x02, Y7, Y0
+	VPSLLD       $0x1e, Y7, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y7, Y9
+	VPSLLD       $0x13, Y7, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y7, Y9
+	VPSLLD       $0x0a, Y7, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
 
 	// Round 13
-	VPADDD.BCST 308(AX), Z6, Z6
-	VMOVDQA32   Z3, Z10
-	VPTERNLOGD  $0xca, Z5, Z4, Z10
-	VPADDD      Z10, Z6, Z6
-	VPRORD      $0x19, Z3, Z10
-	VPRORD      $0x06, Z3, Z11
-	VPRORD      $0x0b, Z3, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z10
-	VPTERNLOGD  $0xe8, Z9, Z8, Z10
-	VPADDD      Z10, Z6, Z6
-	VPRORD      $0x16, Z7, Z10
-	VPRORD      $0x02, Z7, Z11
-	VPRORD      $0x0d, Z7, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z6, Z6
+	VPBROADCASTD 308(CX), Y0
+	VPADDD       Y0, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y4, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x06, Y2, Y0
+	VPSLLD       $0x1a, Y2, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y2, Y9
+	VPSLLD       $0x15, Y2, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y2, Y9
+	VPSLLD       $0x07, Y2, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y7, Y8, Y9
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x02, Y6, Y0
+	VPSLLD       $0x1e, Y6, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y6, Y9
+	VPSLLD       $0x13, Y6, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y6, Y9
+	VPSLLD       $0x0a, Y6, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
 
 	// Round 14
-	VPADDD.BCST 312(AX), Z5, Z5
-	VMOVDQA32   Z2, Z10
-	VPTERNLOGD  $0xca, Z4, Z3, Z10
-	VPADDD      Z10, Z5, Z5
-	VPRORD      $0x19, Z2, Z10
-	VPRORD      $0x06, Z2, Z11
-	VPRORD      $0x0b, Z2, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z10
-	VPTERNLOGD  $0xe8, Z8, Z7, Z10
-	VPADDD      Z10, Z5, Z5
-	VPRORD      $0x16, Z6, Z10
-	VPRORD      $0x02, Z6, Z11
-	VPRORD      $0x0d, Z6, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z5, Z5
+	VPBROADCASTD 312(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y9
+	VPSLLD       $0x15, Y1, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y1, Y9
+	VPSLLD       $0x07, Y1, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y9
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y9
+	VPSLLD       $0x13, Y5, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y5, Y9
+	VPSLLD       $0x0a, Y5, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 15
-	VPADDD.BCST 316(AX), Z4, Z4
-	VMOVDQA32   Z9, Z10
-	VPTERNLOGD  $0xca, Z3, Z2, Z10
-	VPADDD      Z10, Z4, Z4
-	VPRORD      $0x19, Z9, Z10
-	VPRORD      $0x06, Z9, Z11
-	VPRORD      $0x0b, Z9, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z10
-	VPTERNLOGD  $0xe8, Z7, Z6, Z10
-	VPADDD      Z10, Z4, Z4
-	VPRORD      $0x16, Z5, Z10
-	VPRORD      $0x02, Z5, Z11
-	VPRORD      $0x0d, Z5, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z4, Z4
+	VPBROADCASTD 316(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y9
+	VPSLLD       $0x15, Y8, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y8, Y9
+	VPSLLD       $0x07, Y8, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y9
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y9
+	VPSLLD       $0x13, Y4, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y4, Y9
+	VPSLLD       $0x0a, Y4, Y10
+	VPXOR        Y10, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// Round 16
-	VPADDD.BCST 64(AX), Z19, Z10
-	VPADDD      Z10, Z3, Z3
-	VPADDD.BCST 320(AX), Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xca, Z2, Z9, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x19, Z8, Z11
-	VPRORD      $0x06, Z8, Z12
-	VPRORD      $0x0b, Z8, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xe8, Z6, Z5, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x16, Z4, Z11
-	VPRORD      $0x02, Z4, Z12
-	VPRORD      $0x0d, Z4, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z3, Z3
+	VPBROADCASTD 64(CX), Y0
+	VPADDD       288(AX), Y0, Y0
+	VMOVDQA      Y0, (AX)
+	VPBROADCASTD 320(CX), Y9
+	VPADDD       Y9, Y2, Y2
+	VPADDD       Y0, Y2, Y2
+	VPXOR        Y8, Y1, Y9
+	VPAND        Y7, Y9, Y9
+	VPXOR        Y1, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPSRLD       $0x06, Y7, Y9
+	VPSLLD       $0x1a, Y7, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0b, Y7, Y10
+	VPSLLD       $0x15, Y7, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x19, Y7, Y10
+	VPSLLD       $0x07, Y7, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y9
+	VPAND        Y4, Y5, Y10
+	VPAND        Y3, Y9, Y9
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPSRLD       $0x02, Y3, Y9
+	VPSLLD       $0x1e, Y3, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0d, Y3, Y10
+	VPSLLD       $0x13, Y3, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x16, Y3, Y10
+	VPSLLD       $0x0a, Y3, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y2, Y2
 
 	// Round 17
-	VPADDD.BCST 324(AX), Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xca, Z9, Z8, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x19, Z7, Z11
-	VPRORD      $0x06, Z7, Z12
-	VPRORD      $0x0b, Z7, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xe8, Z5, Z4, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x16, Z3, Z11
-	VPRORD      $0x02, Z3, Z12
-	VPRORD      $0x0d, Z3, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z2, Z2
+	VPBROADCASTD 324(CX), Y9
+	VPADDD       Y9, Y1, Y1
+	VPXOR        Y7, Y8, Y9
+	VPAND        Y6, Y9, Y9
+	VPXOR        Y8, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSRLD       $0x06, Y6, Y9
+	VPSLLD       $0x1a, Y6, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0b, Y6, Y10
+	VPSLLD       $0x15, Y6, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x19, Y6, Y10
+	VPSLLD       $0x07, Y6, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y9
+	VPAND        Y3, Y4, Y10
+	VPAND        Y2, Y9, Y9
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSRLD       $0x02, Y2, Y9
+	VPSLLD       $0x1e, Y2, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0d, Y2, Y10
+	VPSLLD       $0x13, Y2, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x16, Y2, Y10
+	VPSLLD       $0x0a, Y2, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y1, Y1
 
 	// Round 18
-	VPSRLD      $0x0a, Z10, Z11
-	VPRORD      $0x11, Z10, Z12
-	VPRORD      $0x13, Z10, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD.BCST 72(AX), Z11, Z12
-	VPADDD      Z12, Z9, Z9
-	VPADDD.BCST 328(AX), Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xca, Z8, Z7, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x19, Z6, Z11
-	VPRORD      $0x06, Z6, Z13
-	VPRORD      $0x0b, Z6, Z14
-	VPTERNLOGD  $0x96, Z13, Z14, Z11
-	VPADDD      Z11, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xe8, Z4, Z3, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x16, Z2, Z11
-	VPRORD      $0x02, Z2, Z13
-	VPRORD      $0x0d, Z2, Z14
-	VPTERNLOGD  $0x96, Z13, Z14, Z11
-	VPADDD      Z11, Z9, Z9
+	VPBROADCASTD 72(CX), Y9
+	VPSRLD       $0x0a, Y0, Y10
+	VPSRLD       $0x11, Y0, Y11
+	VPSLLD       $0x0f, Y0, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x13, Y0, Y11
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y9, Y9
+	VMOVDQA      Y9, 64(AX)
+	VPBROADCASTD 328(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y9, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y10
+	VPSLLD       $0x15, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y5, Y10
+	VPSLLD       $0x07, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y10
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y10
+	VPSLLD       $0x13, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y1, Y10
+	VPSLLD       $0x0a, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 19
-	VPADDD.BCST 332(AX), Z8, Z8
-	VMOVDQA32   Z5, Z11
-	VPTERNLOGD  $0xca, Z7, Z6, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x19, Z5, Z11
-	VPRORD      $0x06, Z5, Z13
-	VPRORD      $0x0b, Z5, Z14
-	VPTERNLOGD  $0x96, Z13, Z14, Z11
-	VPADDD      Z11, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z11
-	VPTERNLOGD  $0xe8, Z3, Z2, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x16, Z9, Z11
-	VPRORD      $0x02, Z9, Z13
-	VPRORD      $0x0d, Z9, Z14
-	VPTERNLOGD  $0x96, Z13, Z14, Z11
-	VPADDD      Z11, Z8, Z8
+	VPBROADCASTD 332(CX), Y0
+	VPADDD       Y0, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y6, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x06, Y4, Y0
+	VPSLLD       $0x1a, Y4, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y4, Y10
+	VPSLLD       $0x15, Y4, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y4, Y10
+	VPSLLD       $0x07, Y4, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y1, Y2, Y10
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x02, Y8, Y0
+	VPSLLD       $0x1e, Y8, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y8, Y10
+	VPSLLD       $0x13, Y8, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y8, Y10
+	VPSLLD       $0x0a, Y8, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
 
 	// Round 20
-	VPSRLD      $0x0a, Z12, Z11
-	VPRORD      $0x11, Z12, Z13
-	VPRORD      $0x13, Z12, Z14
-	VPTERNLOGD  $0x96, Z13, Z14, Z11
-	VPADDD.BCST 80(AX), Z11, Z14
-	VPADDD      Z14, Z7, Z7
-	VPADDD.BCST 336(AX), Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xca, Z6, Z5, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x19, Z4, Z11
-	VPRORD      $0x06, Z4, Z13
-	VPRORD      $0x0b, Z4, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xe8, Z2, Z9, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x16, Z8, Z11
-	VPRORD      $0x02, Z8, Z13
-	VPRORD      $0x0d, Z8, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z7, Z7
+	VPBROADCASTD 80(CX), Y0
+	VPSRLD       $0x0a, Y9, Y10
+	VPSRLD       $0x11, Y9, Y11
+	VPSLLD       $0x0f, Y9, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x13, Y9, Y11
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y0, Y0
+	VMOVDQA      Y0, 128(AX)
+	VPBROADCASTD 336(CX), Y9
+	VPADDD       Y9, Y6, Y6
+	VPADDD       Y0, Y6, Y6
+	VPXOR        Y4, Y5, Y9
+	VPAND        Y3, Y9, Y9
+	VPXOR        Y5, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPSRLD       $0x06, Y3, Y9
+	VPSLLD       $0x1a, Y3, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0b, Y3, Y10
+	VPSLLD       $0x15, Y3, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x19, Y3, Y10
+	VPSLLD       $0x07, Y3, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y9
+	VPAND        Y8, Y1, Y10
+	VPAND        Y7, Y9, Y9
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPSRLD       $0x02, Y7, Y9
+	VPSLLD       $0x1e, Y7, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0d, Y7, Y10
+	VPSLLD       $0x13, Y7, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x16, Y7, Y10
+	VPSLLD       $0x0a, Y7, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y6, Y6
 
 	// Round 21
-	VPADDD.BCST 340(AX), Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xca, Z5, Z4, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x19, Z3, Z11
-	VPRORD      $0x06, Z3, Z13
-	VPRORD      $0x0b, Z3, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xe8, Z9, Z8, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x16, Z7, Z11
-	VPRORD      $0x02, Z7, Z13
-	VPRORD      $0x0d, Z7, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z6, Z6
+	VPBROADCASTD 340(CX), Y9
+	VPADDD       Y9, Y5, Y5
+	VPXOR        Y3, Y4, Y9
+	VPAND        Y2, Y9, Y9
+	VPXOR        Y4, Y9, Y9
+	VPADDD       Y9, Y5, Y5
+	VPSRLD       $0x06, Y2, Y9
+	VPSLLD       $0x1a, Y2, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0b, Y2, Y10
+	VPSLLD       $0x15, Y2, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x19, Y2, Y10
+	VPSLLD       $0x07, Y2, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y9
+	VPAND        Y7, Y8, Y10
+	VPAND        Y6, Y9, Y9
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y5, Y5
+	VPSRLD       $0x02, Y6, Y9
+	VPSLLD       $0x1e, Y6, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x0d, Y6, Y10
+	VPSLLD       $0x13, Y6, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPSRLD       $0x16, Y6, Y10
+	VPSLLD       $0x0a, Y6, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y9, Y9
+	VPADDD       Y9, Y5, Y5
 
 	// Round 22
-	VPSRLD      $0x0a, Z14, Z11
-	VPRORD      $0x11, Z14, Z13
-	VPRORD      $0x13, Z14, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD.BCST 88(AX), Z11, Z16
-	VPADDD      Z16, Z5, Z5
-	VPADDD.BCST 344(AX), Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xca, Z4, Z3, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x19, Z2, Z11
-	VPRORD      $0x06, Z2, Z13
-	VPRORD      $0x0b, Z2, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xe8, Z8, Z7, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x16, Z6, Z11
-	VPRORD      $0x02, Z6, Z13
-	VPRORD      $0x0d, Z6, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z5, Z5
+	VPBROADCASTD 88(CX), Y9
+	VPSRLD       $0x0a, Y0, Y10
+	VPSRLD       $0x11, Y0, Y11
+	VPSLLD       $0x0f, Y0, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x13, Y0, Y11
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y9, Y9
+	VMOVDQA      Y9, 192(AX)
+	VPBROADCASTD 344(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y9, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y10
+	VPSLLD       $0x15, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y1, Y10
+	VPSLLD       $0x07, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y10
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y10
+	VPSLLD       $0x13, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y5, Y10
+	VPSLLD       $0x0a, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 23
-	VPADDD.BCST 92(AX), Z10, Z17
-	VPADDD      Z17, Z4, Z4
-	VPADDD.BCST 348(AX), Z4, Z4
-	VMOVDQA32   Z9, Z11
-	VPTERNLOGD  $0xca, Z3, Z2, Z11
-	VPADDD      Z11, Z4, Z4
-	VPRORD      $0x19, Z9, Z11
-	VPRORD      $0x06, Z9, Z13
-	VPRORD      $0x0b, Z9, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z11
-	VPTERNLOGD  $0xe8, Z7, Z6, Z11
-	VPADDD      Z11, Z4, Z4
-	VPRORD      $0x16, Z5, Z11
-	VPRORD      $0x02, Z5, Z13
-	VPRORD      $0x0d, Z5, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z4, Z4
+	VPBROADCASTD 92(CX), Y0
+	VPADDD       (AX), Y0, Y0
+	VMOVDQA      Y0, 224(AX)
+	VPBROADCASTD 348(CX), Y10
+	VPADDD       Y10, Y3, Y3
+	VPADDD       Y0, Y3, Y3
+	VPXOR        Y1, Y2, Y10
+	VPAND        Y8, Y10, Y10
+	VPXOR        Y2, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPSRLD       $0x06, Y8, Y10
+	VPSLLD       $0x1a, Y8, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0b, Y8, Y11
+	VPSLLD       $0x15, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x19, Y8, Y11
+	VPSLLD       $0x07, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y10
+	VPAND        Y5, Y6, Y11
+	VPAND        Y4, Y10, Y10
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPSRLD       $0x02, Y4, Y10
+	VPSLLD       $0x1e, Y4, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0d, Y4, Y11
+	VPSLLD       $0x13, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x16, Y4, Y11
+	VPSLLD       $0x0a, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y3, Y3
 
 	// Round 24
-	VPSRLD      $0x03, Z19, Z11
-	VPRORD      $0x07, Z19, Z13
-	VPRORD      $0x12, Z19, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPSRLD      $0x0a, Z16, Z13
-	VPRORD      $0x11, Z16, Z15
-	VPRORD      $0x13, Z16, Z18
-	VPTERNLOGD  $0x96, Z15, Z18, Z13
-	VPADDD      Z13, Z11, Z18
-	VPADDD.BCST 96(AX), Z18, Z18
-	VPADDD      Z18, Z3, Z3
-	VPADDD.BCST 352(AX), Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xca, Z2, Z9, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x19, Z8, Z11
-	VPRORD      $0x06, Z8, Z13
-	VPRORD      $0x0b, Z8, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xe8, Z6, Z5, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x16, Z4, Z11
-	VPRORD      $0x02, Z4, Z13
-	VPRORD      $0x0d, Z4, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z3, Z3
+	VPBROADCASTD 96(CX), Y10
+	VMOVDQA      288(AX), Y11
+	VPSRLD       $0x03, Y11, Y12
+	VPSRLD       $0x07, Y11, Y13
+	VPSLLD       $0x19, Y11, Y14
+	VPXOR        Y14, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPSRLD       $0x12, Y11, Y13
+	VPSLLD       $0x0e, Y11, Y11
+	VPXOR        Y11, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPADDD       Y12, Y10, Y10
+	VPSRLD       $0x0a, Y9, Y11
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y10, Y10
+	VMOVDQA      Y10, 256(AX)
+	VPBROADCASTD 352(CX), Y9
+	VPADDD       Y9, Y2, Y2
+	VPADDD       Y10, Y2, Y2
+	VPXOR        Y8, Y1, Y9
+	VPAND        Y7, Y9, Y9
+	VPXOR        Y1, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPSRLD       $0x06, Y7, Y9
+	VPSLLD       $0x1a, Y7, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0b, Y7, Y11
+	VPSLLD       $0x15, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x19, Y7, Y11
+	VPSLLD       $0x07, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y9
+	VPAND        Y4, Y5, Y11
+	VPAND        Y3, Y9, Y9
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPSRLD       $0x02, Y3, Y9
+	VPSLLD       $0x1e, Y3, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0d, Y3, Y11
+	VPSLLD       $0x13, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x16, Y3, Y11
+	VPSLLD       $0x0a, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y2, Y2
 
 	// Round 25
-	VPADDD      Z12, Z19, Z19
-	VPSRLD      $0x0a, Z17, Z11
-	VPRORD      $0x11, Z17, Z13
-	VPRORD      $0x13, Z17, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z19, Z19
-	VPADDD.BCST 100(AX), Z19, Z19
-	VPADDD      Z19, Z2, Z2
-	VPADDD.BCST 356(AX), Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xca, Z9, Z8, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x19, Z7, Z11
-	VPRORD      $0x06, Z7, Z13
-	VPRORD      $0x0b, Z7, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xe8, Z5, Z4, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x16, Z3, Z11
-	VPRORD      $0x02, Z3, Z13
-	VPRORD      $0x0d, Z3, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z2, Z2
+	VPBROADCASTD 100(CX), Y9
+	VPADDD       288(AX), Y9, Y9
+	VPADDD       64(AX), Y9, Y9
+	VPSRLD       $0x0a, Y0, Y11
+	VPSRLD       $0x11, Y0, Y12
+	VPSLLD       $0x0f, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y0, Y12
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y9, Y9
+	VMOVDQA      Y9, 288(AX)
+	VPBROADCASTD 356(CX), Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y9, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y8, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x06, Y6, Y0
+	VPSLLD       $0x1a, Y6, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y6, Y11
+	VPSLLD       $0x15, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y6, Y11
+	VPSLLD       $0x07, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y3, Y4, Y11
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x02, Y2, Y0
+	VPSLLD       $0x1e, Y2, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y2, Y11
+	VPSLLD       $0x13, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y2, Y11
+	VPSLLD       $0x0a, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
 
 	// Round 26
-	VPSRLD      $0x0a, Z18, Z11
-	VPRORD      $0x11, Z18, Z13
-	VPRORD      $0x13, Z18, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD.BCST 104(AX), Z11, Z20
-	VPADDD      Z20, Z9, Z9
-	VPADDD.BCST 360(AX), Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xca, Z8, Z7, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x19, Z6, Z11
-	VPRORD      $0x06, Z6, Z13
-	VPRORD      $0x0b, Z6, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xe8, Z4, Z3, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x16, Z2, Z11
-	VPRORD      $0x02, Z2, Z13
-	VPRORD      $0x0d, Z2, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z9, Z9
+	VPBROADCASTD 104(CX), Y0
+	VPSRLD       $0x0a, Y10, Y11
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y0, Y0
+	VMOVDQA      Y0, 320(AX)
+	VPBROADCASTD 360(CX), Y10
+	VPADDD       Y10, Y8, Y8
+	VPADDD       Y0, Y8, Y8
+	VPXOR        Y6, Y7, Y10
+	VPAND        Y5, Y10, Y10
+	VPXOR        Y7, Y10, Y10
+	VPADDD       Y10, Y8, Y8
+	VPSRLD       $0x06, Y5, Y10
+	VPSLLD       $0x1a, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0b, Y5, Y11
+	VPSLLD       $0x15, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x19, Y5, Y11
+	VPSLLD       $0x07, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y10
+	VPAND        Y2, Y3, Y11
+	VPAND        Y1, Y10, Y10
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y8, Y8
+	VPSRLD       $0x02, Y1, Y10
+	VPSLLD       $0x1e, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0d, Y1, Y11
+	VPSLLD       $0x13, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x16, Y1, Y11
+	VPSLLD       $0x0a, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y8, Y8
 
 	// Round 27
-	VPSRLD      $0x0a, Z19, Z11
-	VPRORD      $0x11, Z19, Z13
-	VPRORD      $0x13, Z19, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z14, Z21
-	VPADDD.BCST 108(AX), Z21, Z21
-	VPADDD      Z21, Z8, Z8
-	VPADDD.BCST 364(AX), Z8, Z8
-	VMOVDQA32   Z5, Z11
-	VPTERNLOGD  $0xca, Z7, Z6, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x19, Z5, Z11
-	VPRORD      $0x06, Z5, Z13
-	VPRORD      $0x0b, Z5, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z11
-	VPTERNLOGD  $0xe8, Z3, Z2, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x16, Z9, Z11
-	VPRORD      $0x02, Z9, Z13
-	VPRORD      $0x0d, Z9, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z8, Z8
+	VPBROADCASTD 108(CX), Y10
+	VPADDD       128(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y11
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y10, Y10
+	VMOVDQA      Y10, 352(AX)
+	VPBROADCASTD 364(CX), Y9
+	VPADDD       Y9, Y7, Y7
+	VPADDD       Y10, Y7, Y7
+	VPXOR        Y5, Y6, Y9
+	VPAND        Y4, Y9, Y9
+	VPXOR        Y6, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPSRLD       $0x06, Y4, Y9
+	VPSLLD       $0x1a, Y4, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0b, Y4, Y11
+	VPSLLD       $0x15, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x19, Y4, Y11
+	VPSLLD       $0x07, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y9
+	VPAND        Y1, Y2, Y11
+	VPAND        Y8, Y9, Y9
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPSRLD       $0x02, Y8, Y9
+	VPSLLD       $0x1e, Y8, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0d, Y8, Y11
+	VPSLLD       $0x13, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x16, Y8, Y11
+	VPSLLD       $0x0a, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y7, Y7
 
 	// Round 28
-	VPSRLD      $0x0a, Z20, Z11
-	VPRORD      $0x11, Z20, Z13
-	VPRORD      $0x13, Z20, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD.BCST 112(AX), Z11, Z22
-	VPADDD      Z22, Z7, Z7
-	VPADDD.BCST 368(AX), Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xca, Z6, Z5, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x19, Z4, Z11
-	VPRORD      $0x06, Z4, Z13
-	VPRORD      $0x0b, Z4, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xe8, Z2, Z9, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x16, Z8, Z11
-	VPRORD      $0x02, Z8, Z13
-	VPRORD      $0x0d, Z8, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z7, Z7
+	VPBROADCASTD 112(CX), Y9
+	VPSRLD       $0x0a, Y0, Y11
+	VPSRLD       $0x11, Y0, Y12
+	VPSLLD       $0x0f, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y0, Y12
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y9, Y9
+	VMOVDQA      Y9, 384(AX)
+	VPBROADCASTD 368(CX), Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y9, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y5, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x06, Y3, Y0
+	VPSLLD       $0x1a, Y3, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y3, Y11
+	VPSLLD       $0x15, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y3, Y11
+	VPSLLD       $0x07, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y8, Y1, Y11
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x02, Y7, Y0
+	VPSLLD       $0x1e, Y7, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y7, Y11
+	VPSLLD       $0x13, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y7, Y11
+	VPSLLD       $0x0a, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
 
 	// Round 29
-	VPSRLD      $0x0a, Z21, Z11
-	VPRORD      $0x11, Z21, Z13
-	VPRORD      $0x13, Z21, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z16, Z23
-	VPADDD.BCST 116(AX), Z23, Z23
-	VPADDD      Z23, Z6, Z6
-	VPADDD.BCST 372(AX), Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xca, Z5, Z4, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x19, Z3, Z11
-	VPRORD      $0x06, Z3, Z13
-	VPRORD      $0x0b, Z3, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xe8, Z9, Z8, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x16, Z7, Z11
-	VPRORD      $0x02, Z7, Z13
-	VPRORD      $0x0d, Z7, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z6, Z6
+	VPBROADCASTD 116(CX), Y0
+	VPADDD       192(AX), Y0, Y0
+	VPSRLD       $0x0a, Y10, Y11
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y0, Y0
+	VMOVDQA      Y0, 416(AX)
+	VPBROADCASTD 372(CX), Y10
+	VPADDD       Y10, Y5, Y5
+	VPADDD       Y0, Y5, Y5
+	VPXOR        Y3, Y4, Y10
+	VPAND        Y2, Y10, Y10
+	VPXOR        Y4, Y10, Y10
+	VPADDD       Y10, Y5, Y5
+	VPSRLD       $0x06, Y2, Y10
+	VPSLLD       $0x1a, Y2, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0b, Y2, Y11
+	VPSLLD       $0x15, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x19, Y2, Y11
+	VPSLLD       $0x07, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y10
+	VPAND        Y7, Y8, Y11
+	VPAND        Y6, Y10, Y10
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y5, Y5
+	VPSRLD       $0x02, Y6, Y10
+	VPSLLD       $0x1e, Y6, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0d, Y6, Y11
+	VPSLLD       $0x13, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x16, Y6, Y11
+	VPSLLD       $0x0a, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y5, Y5
 
 	// Round 30
-	VPSRLD      $0x0a, Z22, Z11
-	VPRORD      $0x11, Z22, Z13
-	VPRORD      $0x13, Z22, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z17, Z24
-	VPADDD.BCST 120(AX), Z24, Z24
-	VPADDD      Z24, Z5, Z5
-	VPADDD.BCST 376(AX), Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xca, Z4, Z3, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x19, Z2, Z11
-	VPRORD      $0x06, Z2, Z13
-	VPRORD      $0x0b, Z2, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xe8, Z8, Z7, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x16, Z6, Z11
-	VPRORD      $0x02, Z6, Z13
-	VPRORD      $0x0d, Z6, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z5, Z5
+	VPBROADCASTD 120(CX), Y10
+	VPADDD       224(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y11
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y10, Y10
+	VMOVDQA      Y10, 448(AX)
+	VPBROADCASTD 376(CX), Y9
+	VPADDD       Y9, Y4, Y4
+	VPADDD       Y10, Y4, Y4
+	VPXOR        Y2, Y3, Y9
+	VPAND        Y1, Y9, Y9
+	VPXOR        Y3, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPSRLD       $0x06, Y1, Y9
+	VPSLLD       $0x1a, Y1, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0b, Y1, Y11
+	VPSLLD       $0x15, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x19, Y1, Y11
+	VPSLLD       $0x07, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y9
+	VPAND        Y6, Y7, Y11
+	VPAND        Y5, Y9, Y9
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPSRLD       $0x02, Y5, Y9
+	VPSLLD       $0x1e, Y5, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0d, Y5, Y11
+	VPSLLD       $0x13, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x16, Y5, Y11
+	VPSLLD       $0x0a, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y4, Y4
 
 	// Round 31
-	VPSRLD      $0x03, Z10, Z11
-	VPRORD      $0x07, Z10, Z13
-	VPRORD      $0x12, Z10, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z18, Z25
-	VPSRLD      $0x0a, Z23, Z11
-	VPRORD      $0x11, Z23, Z13
-	VPRORD      $0x13, Z23, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z25, Z25
-	VPADDD.BCST 124(AX), Z25, Z25
-	VPADDD      Z25, Z4, Z4
-	VPADDD.BCST 380(AX), Z4, Z4
-	VMOVDQA32   Z9, Z11
-	VPTERNLOGD  $0xca, Z3, Z2, Z11
-	VPADDD      Z11, Z4, Z4
-	VPRORD      $0x19, Z9, Z11
-	VPRORD      $0x06, Z9, Z13
-	VPRORD      $0x0b, Z9, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z11
-	VPTERNLOGD  $0xe8, Z7, Z6, Z11
-	VPADDD      Z11, Z4, Z4
-	VPRORD      $0x16, Z5, Z11
-	VPRORD      $0x02, Z5, Z13
-	VPRORD      $0x0d, Z5, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z4, Z4
+	VPBROADCASTD 124(CX), Y9
+	VMOVDQA      (AX), Y11
+	VPSRLD       $0x03, Y11, Y12
+	VPSRLD       $0x07, Y11, Y13
+	VPSLLD       $0x19, Y11, Y14
+	VPXOR        Y14, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPSRLD       $0x12, Y11, Y13
+	VPSLLD       $0x0e, Y11, Y11
+	VPXOR        Y11, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPADDD       Y12, Y9, Y9
+	VPADDD       256(AX), Y9, Y9
+	VPSRLD       $0x0a, Y0, Y11
+	VPSRLD       $0x11, Y0, Y12
+	VPSLLD       $0x0f, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y0, Y12
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y9, Y9
+	VMOVDQA      Y9, 480(AX)
+	VPBROADCASTD 380(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y9, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y11
+	VPSLLD       $0x15, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y8, Y11
+	VPSLLD       $0x07, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y11
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y11
+	VPSLLD       $0x13, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y4, Y11
+	VPSLLD       $0x0a, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// Round 32
-	VPADDD      Z19, Z10, Z10
-	VPSRLD      $0x0a, Z24, Z11
-	VPRORD      $0x11, Z24, Z13
-	VPRORD      $0x13, Z24, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z10, Z10
-	VPADDD.BCST 128(AX), Z10, Z10
-	VPADDD      Z10, Z3, Z3
-	VPADDD.BCST 384(AX), Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xca, Z2, Z9, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x19, Z8, Z11
-	VPRORD      $0x06, Z8, Z13
-	VPRORD      $0x0b, Z8, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xe8, Z6, Z5, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x16, Z4, Z11
-	VPRORD      $0x02, Z4, Z13
-	VPRORD      $0x0d, Z4, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z3, Z3
+	VPBROADCASTD 128(CX), Y0
+	VPADDD       (AX), Y0, Y0
+	VPADDD       288(AX), Y0, Y0
+	VPSRLD       $0x0a, Y10, Y11
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y0, Y0
+	VMOVDQA      Y0, (AX)
+	VPBROADCASTD 384(CX), Y10
+	VPADDD       Y10, Y2, Y2
+	VPADDD       Y0, Y2, Y2
+	VPXOR        Y8, Y1, Y10
+	VPAND        Y7, Y10, Y10
+	VPXOR        Y1, Y10, Y10
+	VPADDD       Y10, Y2, Y2
+	VPSRLD       $0x06, Y7, Y10
+	VPSLLD       $0x1a, Y7, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0b, Y7, Y11
+	VPSLLD       $0x15, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x19, Y7, Y11
+	VPSLLD       $0x07, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y10
+	VPAND        Y4, Y5, Y11
+	VPAND        Y3, Y10, Y10
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y2, Y2
+	VPSRLD       $0x02, Y3, Y10
+	VPSLLD       $0x1e, Y3, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0d, Y3, Y11
+	VPSLLD       $0x13, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x16, Y3, Y11
+	VPSLLD       $0x0a, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y2, Y2
 
 	// Round 33
-	VPSRLD      $0x03, Z12, Z11
-	VPRORD      $0x07, Z12, Z13
-	VPRORD      $0x12, Z12, Z15
-	VPTERNLOGD  $0x96, Z13, Z15, Z11
-	VPADDD      Z11, Z20, Z11
-	VPSRLD      $0x0a, Z25, Z13
-	VPRORD      $0x11, Z25, Z15
-	VPRORD      $0x13, Z25, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z11, Z11
-	VPADDD.BCST 132(AX), Z11, Z11
-	VPADDD      Z11, Z2, Z2
-	VPADDD.BCST 388(AX), Z2, Z2
-	VMOVDQA32   Z7, Z13
-	VPTERNLOGD  $0xca, Z9, Z8, Z13
-	VPADDD      Z13, Z2, Z2
-	VPRORD      $0x19, Z7, Z13
-	VPRORD      $0x06, Z7, Z15
-	VPRORD      $0x0b, Z7, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z13
-	VPTERNLOGD  $0xe8, Z5, Z4, Z13
-	VPADDD      Z13, Z2, Z2
-	VPRORD      $0x16, Z3, Z13
-	VPRORD      $0x02, Z3, Z15
-	VPRORD      $0x0d, Z3, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z2, Z2
+	VPBROADCASTD 132(CX), Y10
+	VMOVDQA      64(AX), Y11
+	VPSRLD       $0x03, Y11, Y12
+	VPSRLD       $0x07, Y11, Y13
+	VPSLLD       $0x19, Y11, Y14
+	VPXOR        Y14, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPSRLD       $0x12, Y11, Y13
+	VPSLLD       $0x0e, Y11, Y11
+	VPXOR        Y11, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPADDD       Y12, Y10, Y10
+	VPADDD       320(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y11
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y10, Y10
+	VMOVDQA      Y10, 32(AX)
+	VPBROADCASTD 388(CX), Y9
+	VPADDD       Y9, Y1, Y1
+	VPADDD       Y10, Y1, Y1
+	VPXOR        Y7, Y8, Y9
+	VPAND        Y6, Y9, Y9
+	VPXOR        Y8, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSRLD       $0x06, Y6, Y9
+	VPSLLD       $0x1a, Y6, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0b, Y6, Y11
+	VPSLLD       $0x15, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x19, Y6, Y11
+	VPSLLD       $0x07, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y9
+	VPAND        Y3, Y4, Y11
+	VPAND        Y2, Y9, Y9
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSRLD       $0x02, Y2, Y9
+	VPSLLD       $0x1e, Y2, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0d, Y2, Y11
+	VPSLLD       $0x13, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x16, Y2, Y11
+	VPSLLD       $0x0a, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y1, Y1
 
 	// Round 34
-	VPADDD      Z21, Z12, Z12
-	VPSRLD      $0x0a, Z10, Z13
-	VPRORD      $0x11, Z10, Z15
-	VPRORD      $0x13, Z10, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z12, Z12
-	VPADDD.BCST 136(AX), Z12, Z12
-	VPADDD      Z12, Z9, Z9
-	VPADDD.BCST 392(AX), Z9, Z9
-	VMOVDQA32   Z6, Z13
-	VPTERNLOGD  $0xca, Z8, Z7, Z13
-	VPADDD      Z13, Z9, Z9
-	VPRORD      $0x19, Z6, Z13
-	VPRORD      $0x06, Z6, Z15
-	VPRORD      $0x0b, Z6, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z13
-	VPTERNLOGD  $0xe8, Z4, Z3, Z13
-	VPADDD      Z13, Z9, Z9
-	VPRORD      $0x16, Z2, Z13
-	VPRORD      $0x02, Z2, Z15
-	VPRORD      $0x0d, Z2, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z9, Z9
+	VPBROADCASTD 136(CX), Y9
+	VPADDD       64(AX), Y9, Y9
+	VPADDD       352(AX), Y9, Y9
+	VPSRLD       $0x0a, Y0, Y11
+	VPSRLD       $0x11, Y0, Y12
+	VPSLLD       $0x0f, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y0, Y12
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y9, Y9
+	VMOVDQA      Y9, 64(AX)
+	VPBROADCASTD 392(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y9, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y11
+	VPSLLD       $0x15, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y5, Y11
+	VPSLLD       $0x07, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y11
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y11
+	VPSLLD       $0x13, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y1, Y11
+	VPSLLD       $0x0a, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 35
-	VPSRLD      $0x03, Z14, Z13
-	VPRORD      $0x07, Z14, Z15
-	VPRORD      $0x12, Z14, Z26
-	VPTERNLOGD  $0x96, Z15, Z26, Z13
-	VPADDD      Z13, Z22, Z13
-	VPSRLD      $0x0a, Z11, Z15
-	VPRORD      $0x11, Z11, Z26
-	VPRORD      $0x13, Z11, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z13, Z13
-	VPADDD.BCST 140(AX), Z13, Z13
-	VPADDD      Z13, Z8, Z8
-	VPADDD.BCST 396(AX), Z8, Z8
-	VMOVDQA32   Z5, Z15
-	VPTERNLOGD  $0xca, Z7, Z6, Z15
-	VPADDD      Z15, Z8, Z8
-	VPRORD      $0x19, Z5, Z15
-	VPRORD      $0x06, Z5, Z26
-	VPRORD      $0x0b, Z5, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z15
-	VPTERNLOGD  $0xe8, Z3, Z2, Z15
-	VPADDD      Z15, Z8, Z8
-	VPRORD      $0x16, Z9, Z15
-	VPRORD      $0x02, Z9, Z26
-	VPRORD      $0x0d, Z9, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z8, Z8
+	VPBROADCASTD 140(CX), Y0
+	VMOVDQA      128(AX), Y11
+	VPSRLD       $0x03, Y11, Y12
+	VPSRLD       $0x07, Y11, Y13
+	VPSLLD       $0x19, Y11, Y14
+	VPXOR        Y14, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPSRLD       $0x12, Y11, Y13
+	VPSLLD       $0x0e, Y11, Y11
+	VPXOR        Y11, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPADDD       Y12, Y0, Y0
+	VPADDD       384(AX), Y0, Y0
+	VPSRLD       $0x0a, Y10, Y11
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y0, Y0
+	VMOVDQA      Y0, 96(AX)
+	VPBROADCASTD 396(CX), Y10
+	VPADDD       Y10, Y7, Y7
+	VPADDD       Y0, Y7, Y7
+	VPXOR        Y5, Y6, Y10
+	VPAND        Y4, Y10, Y10
+	VPXOR        Y6, Y10, Y10
+	VPADDD       Y10, Y7, Y7
+	VPSRLD       $0x06, Y4, Y10
+	VPSLLD       $0x1a, Y4, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0b, Y4, Y11
+	VPSLLD       $0x15, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x19, Y4, Y11
+	VPSLLD       $0x07, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y10
+	VPAND        Y1, Y2, Y11
+	VPAND        Y8, Y10, Y10
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y7, Y7
+	VPSRLD       $0x02, Y8, Y10
+	VPSLLD       $0x1e, Y8, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x0d, Y8, Y11
+	VPSLLD       $0x13, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x16, Y8, Y11
+	VPSLLD       $0x0a, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       Y10, Y7, Y7
 
 	// Round 36
-	VPADDD      Z23, Z14, Z14
-	VPSRLD      $0x0a, Z12, Z15
-	VPRORD      $0x11, Z12, Z26
-	VPRORD      $0x13, Z12, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z14, Z14
-	VPADDD.BCST 144(AX), Z14, Z14
-	VPADDD      Z14, Z7, Z7
-	VPADDD.BCST 400(AX), Z7, Z7
-	VMOVDQA32   Z4, Z15
-	VPTERNLOGD  $0xca, Z6, Z5, Z15
-	VPADDD      Z15, Z7, Z7
-	VPRORD      $0x19, Z4, Z15
-	VPRORD      $0x06, Z4, Z26
-	VPRORD      $0x0b, Z4, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z15
-	VPTERNLOGD  $0xe8, Z2, Z9, Z15
-	VPADDD      Z15, Z7, Z7
-	VPRORD      $0x16, Z8, Z15
-	VPRORD      $0x02, Z8, Z26
-	VPRORD      $0x0d, Z8, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z7, Z7
+	VPBROADCASTD 144(CX), Y10
+	VPADDD       128(AX), Y10, Y10
+	VPADDD       416(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y11
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y10, Y10
+	VMOVDQA      Y10, 128(AX)
+	VPBROADCASTD 400(CX), Y9
+	VPADDD       Y9, Y6, Y6
+	VPADDD       Y10, Y6, Y6
+	VPXOR        Y4, Y5, Y9
+	VPAND        Y3, Y9, Y9
+	VPXOR        Y5, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPSRLD       $0x06, Y3, Y9
+	VPSLLD       $0x1a, Y3, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0b, Y3, Y11
+	VPSLLD       $0x15, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x19, Y3, Y11
+	VPSLLD       $0x07, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y9
+	VPAND        Y8, Y1, Y11
+	VPAND        Y7, Y9, Y9
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y6, Y6
+	VPSRLD       $0x02, Y7, Y9
+	VPSLLD       $0x1e, Y7, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x0d, Y7, Y11
+	VPSLLD       $0x13, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPSRLD       $0x16, Y7, Y11
+	VPSLLD       $0x0a, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y9, Y9
+	VPADDD       Y9, Y6, Y6
 
 	// Round 37
-	VPSRLD      $0x03, Z16, Z15
-	VPRORD      $0x07, Z16, Z26
-	VPRORD      $0x12, Z16, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z15
-	VPADDD      Z15, Z24, Z15
-	VPSRLD      $0x0a, Z13, Z26
-	VPRORD      $0x11, Z13, Z27
-	VPRORD      $0x13, Z13, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z15, Z15
-	VPADDD.BCST 148(AX), Z15, Z15
-	VPADDD      Z15, Z6, Z6
-	VPADDD.BCST 404(AX), Z6, Z6
-	VMOVDQA32   Z3, Z26
-	VPTERNLOGD  $0xca, Z5, Z4, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x19, Z3, Z26
-	VPRORD      $0x06, Z3, Z27
-	VPRORD      $0x0b, Z3, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z26
-	VPTERNLOGD  $0xe8, Z9, Z8, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x16, Z7, Z26
-	VPRORD      $0x02, Z7, Z27
-	VPRORD      $0x0d, Z7, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
+	VPBROADCASTD 148(CX), Y9
+	VMOVDQA      192(AX), Y11
+	VPSRLD       $0x03, Y11, Y12
+	VPSRLD       $0x07, Y11, Y13
+	VPSLLD       $0x19, Y11, Y14
+	VPXOR        Y14, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPSRLD       $0x12, Y11, Y13
+	VPSLLD       $0x0e, Y11, Y11
+	VPXOR        Y11, Y13, Y13
+	VPXOR        Y13, Y12, Y12
+	VPADDD       Y12, Y9, Y9
+	VPADDD       448(AX), Y9, Y9
+	VPSRLD       $0x0a, Y0, Y11
+	VPSRLD       $0x11, Y0, Y12
+	VPSLLD       $0x0f, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x13, Y0, Y12
+	VPSLLD       $0x0d, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       Y11, Y9, Y9
+	VMOVDQA      Y9, 160(AX)
+	VPBROADCASTD 404(CX), Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y9, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y4, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x06, Y2, Y0
+	VPSLLD       $0x1a, Y2, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y2, Y11
+	VPSLLD       $0x15, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y2, Y11
+	VPSLLD       $0x07, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y7, Y8, Y11
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x02, Y6, Y0
+	VPSLLD       $0x1e, Y6, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y6, Y11
+	VPSLLD       $0x13, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y6, Y11
+	VPSLLD       $0x0a, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
 
 	// Round 38
-	VPADDD      Z25, Z16, Z16
-	VPSRLD      $0x03, Z17, Z26
-	VPRORD      $0x07, Z17, Z27
-	VPRORD      $0x12, Z17, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z16, Z16
-	VPSRLD      $0x0a, Z14, Z26
-	VPRORD      $0x11, Z14, Z27
-	VPRORD      $0x13, Z14, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z16, Z16
-	VPADDD      Z16, Z5, Z5
-	VPADDD.BCST 408(AX), Z5, Z5
-	VMOVDQA32   Z2, Z26
-	VPTERNLOGD  $0xca, Z4, Z3, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x19, Z2, Z26
-	VPRORD      $0x06, Z2, Z27
-	VPRORD      $0x0b, Z2, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z26
-	VPTERNLOGD  $0xe8, Z8, Z7, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x16, Z6, Z26
-	VPRORD      $0x02, Z6, Z27
-	VPRORD      $0x0d, Z6, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
+	VMOVDQA      224(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       192(AX), Y11, Y11
+	VPADDD       480(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 192(AX)
+	VPBROADCASTD 408(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y11, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y10
+	VPSLLD       $0x15, Y1, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y1, Y10
+	VPSLLD       $0x07, Y1, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y10
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y10
+	VPSLLD       $0x13, Y5, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y5, Y10
+	VPSLLD       $0x0a, Y5, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 39
-	VPADDD      Z10, Z17, Z17
-	VPSRLD      $0x03, Z18, Z26
-	VPRORD      $0x07, Z18, Z27
-	VPRORD      $0x12, Z18, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z17, Z17
-	VPSRLD      $0x0a, Z15, Z26
-	VPRORD      $0x11, Z15, Z27
-	VPRORD      $0x13, Z15, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z17, Z17
-	VPADDD      Z17, Z4, Z4
-	VPADDD.BCST 412(AX), Z4, Z4
-	VMOVDQA32   Z9, Z26
-	VPTERNLOGD  $0xca, Z3, Z2, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x19, Z9, Z26
-	VPRORD      $0x06, Z9, Z27
-	VPRORD      $0x0b, Z9, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z26
-	VPTERNLOGD  $0xe8, Z7, Z6, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x16, Z5, Z26
-	VPRORD      $0x02, Z5, Z27
-	VPRORD      $0x0d, Z5, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
+	VMOVDQA      256(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       224(AX), Y10, Y10
+	VPADDD       (AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, 224(AX)
+	VPBROADCASTD 412(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y10, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y9
+	VPSLLD       $0x15, Y8, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y8, Y9
+	VPSLLD       $0x07, Y8, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y9
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y9
+	VPSLLD       $0x13, Y4, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y4, Y9
+	VPSLLD       $0x0a, Y4, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// Round 40
-	VPADDD      Z11, Z18, Z18
-	VPSRLD      $0x03, Z19, Z26
-	VPRORD      $0x07, Z19, Z27
-	VPRORD      $0x12, Z19, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z18, Z18
-	VPSRLD      $0x0a, Z16, Z26
-	VPRORD      $0x11, Z16, Z27
-	VPRORD      $0x13, Z16, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z18, Z18
-	VPADDD      Z18, Z3, Z3
-	VPADDD.BCST 416(AX), Z3, Z3
-	VMOVDQA32   Z8, Z26
-	VPTERNLOGD  $0xca, Z2, Z9, Z26
-	VPADDD      Z26, Z3, Z3
-	VPRORD      $0x19, Z8, Z26
-	VPRORD      $0x06, Z8, Z27
-	VPRORD      $0x0b, Z8, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z26
-	VPTERNLOGD  $0xe8, Z6, Z5, Z26
-	VPADDD      Z26, Z3, Z3
-	VPRORD      $0x16, Z4, Z26
-	VPRORD      $0x02, Z4, Z27
-	VPRORD      $0x0d, Z4, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z3, Z3
+	VMOVDQA      288(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       256(AX), Y9, Y9
+	VPADDD       32(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 256(AX)
+	VPBROADCASTD 416(CX), Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y9, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x06, Y7, Y0
+	VPSLLD       $0x1a, Y7, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y7, Y11
+	VPSLLD       $0x15, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y7, Y11
+	VPSLLD       $0x07, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y4, Y5, Y11
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x02, Y3, Y0
+	VPSLLD       $0x1e, Y3, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y3, Y11
+	VPSLLD       $0x13, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y3, Y11
+	VPSLLD       $0x0a, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y2, Y2
 
 	// Round 41
-	VPADDD      Z12, Z19, Z19
-	VPSRLD      $0x03, Z20, Z26
-	VPRORD      $0x07, Z20, Z27
-	VPRORD      $0x12, Z20, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z19, Z19
-	VPSRLD      $0x0a, Z17, Z26
-	VPRORD      $0x11, Z17, Z27
-	VPRORD      $0x13, Z17, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z19, Z19
-	VPADDD      Z19, Z2, Z2
-	VPADDD.BCST 420(AX), Z2, Z2
-	VMOVDQA32   Z7, Z26
-	VPTERNLOGD  $0xca, Z9, Z8, Z26
-	VPADDD      Z26, Z2, Z2
-	VPRORD      $0x19, Z7, Z26
-	VPRORD      $0x06, Z7, Z27
-	VPRORD      $0x0b, Z7, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z26
-	VPTERNLOGD  $0xe8, Z5, Z4, Z26
-	VPADDD      Z26, Z2, Z2
-	VPRORD      $0x16, Z3, Z26
-	VPRORD      $0x02, Z3, Z27
-	VPRORD      $0x0d, Z3, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z2, Z2
+	VMOVDQA      320(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       288(AX), Y11, Y11
+	VPADDD       64(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 288(AX)
+	VPBROADCASTD 420(CX), Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y11, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y8, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x06, Y6, Y0
+	VPSLLD       $0x1a, Y6, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y6, Y10
+	VPSLLD       $0x15, Y6, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y6, Y10
+	VPSLLD       $0x07, Y6, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y3, Y4, Y10
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x02, Y2, Y0
+	VPSLLD       $0x1e, Y2, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y2, Y10
+	VPSLLD       $0x13, Y2, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y2, Y10
+	VPSLLD       $0x0a, Y2, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y1, Y1
 
 	// Round 42
-	VPADDD      Z13, Z20, Z20
-	VPSRLD      $0x03, Z21, Z26
-	VPRORD      $0x07, Z21, Z27
-	VPRORD      $0x12, Z21, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z20, Z20
-	VPSRLD      $0x0a, Z18, Z26
-	VPRORD      $0x11, Z18, Z27
-	VPRORD      $0x13, Z18, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z20, Z20
-	VPADDD      Z20, Z9, Z9
-	VPADDD.BCST 424(AX), Z9, Z9
-	VMOVDQA32   Z6, Z26
-	VPTERNLOGD  $0xca, Z8, Z7, Z26
-	VPADDD      Z26, Z9, Z9
-	VPRORD      $0x19, Z6, Z26
-	VPRORD      $0x06, Z6, Z27
-	VPRORD      $0x0b, Z6, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z26
-	VPTERNLOGD  $0xe8, Z4, Z3, Z26
-	VPADDD      Z26, Z9, Z9
-	VPRORD      $0x16, Z2, Z26
-	VPRORD      $0x02, Z2, Z27
-	VPRORD      $0x0d, Z2, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z9, Z9
+	VMOVDQA      352(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       320(AX), Y10, Y10
+	VPADDD       96(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, 320(AX)
+	VPBROADCASTD 424(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y10, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y9
+	VPSLLD       $0x15, Y5, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y5, Y9
+	VPSLLD       $0x07, Y5, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y9
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y9
+	VPSLLD       $0x13, Y1, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y1, Y9
+	VPSLLD       $0x0a, Y1, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 43
-	VPADDD      Z14, Z21, Z21
-	VPSRLD      $0x03, Z22, Z26
-	VPRORD      $0x07, Z22, Z27
-	VPRORD      $0x12, Z22, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z21, Z21
-	VPSRLD      $0x0a, Z19, Z26
-	VPRORD      $0x11, Z19, Z27
-	VPRORD      $0x13, Z19, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z21, Z21
-	VPADDD      Z21, Z8, Z8
-	VPADDD.BCST 428(AX), Z8, Z8
-	VMOVDQA32   Z5, Z26
-	VPTERNLOGD  $0xca, Z7, Z6, Z26
-	VPADDD      Z26, Z8, Z8
-	VPRORD      $0x19, Z5, Z26
-	VPRORD      $0x06, Z5, Z27
-	VPRORD      $0x0b, Z5, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z26
-	VPTERNLOGD  $0xe8, Z3, Z2, Z26
-	VPADDD      Z26, Z8, Z8
-	VPRORD      $0x16, Z9, Z26
-	VPRORD      $0x02, Z9, Z27
-	VPRORD      $0x0d, Z9, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z8, Z8
+	VMOVDQA      384(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       352(AX), Y9, Y9
+	VPADDD       128(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 352(AX)
+	VPBROADCASTD 428(CX), Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y9, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y6, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x06, Y4, Y0
+	VPSLLD       $0x1a, Y4, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y4, Y11
+	VPSLLD       $0x15, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y4, Y11
+	VPSLLD       $0x07, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y1, Y2, Y11
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x02, Y8, Y0
+	VPSLLD       $0x1e, Y8, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y8, Y11
+	VPSLLD       $0x13, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y8, Y11
+	VPSLLD       $0x0a, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y7, Y7
 
 	// Round 44
-	VPADDD      Z15, Z22, Z22
-	VPSRLD      $0x03, Z23, Z26
-	VPRORD      $0x07, Z23, Z27
-	VPRORD      $0x12, Z23, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z22, Z22
-	VPSRLD      $0x0a, Z20, Z26
-	VPRORD      $0x11, Z20, Z27
-	VPRORD      $0x13, Z20, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z22, Z22
-	VPADDD      Z22, Z7, Z7
-	VPADDD.BCST 432(AX), Z7, Z7
-	VMOVDQA32   Z4, Z26
-	VPTERNLOGD  $0xca, Z6, Z5, Z26
-	VPADDD      Z26, Z7, Z7
-	VPRORD      $0x19, Z4, Z26
-	VPRORD      $0x06, Z4, Z27
-	VPRORD      $0x0b, Z4, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z26
-	VPTERNLOGD  $0xe8, Z2, Z9, Z26
-	VPADDD      Z26, Z7, Z7
-	VPRORD      $0x16, Z8, Z26
-	VPRORD      $0x02, Z8, Z27
-	VPRORD      $0x0d, Z8, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z7, Z7
+	VMOVDQA      416(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       384(AX), Y11, Y11
+	VPADDD       160(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 384(AX)
+	VPBROADCASTD 432(CX), Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y11, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y5, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x06, Y3, Y0
+	VPSLLD       $0x1a, Y3, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y3, Y10
+	VPSLLD       $0x15, Y3, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y3, Y10
+	VPSLLD       $0x07, Y3, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y8, Y1, Y10
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x02, Y7, Y0
+	VPSLLD       $0x1e, Y7, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y7, Y10
+	VPSLLD       $0x13, Y7, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y7, Y10
+	VPSLLD       $0x0a, Y7, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y6, Y6
 
 	// Round 45
-	VPADDD      Z16, Z23, Z23
-	VPSRLD      $0x03, Z24, Z26
-	VPRORD      $0x07, Z24, Z27
-	VPRORD      $0x12, Z24, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z23, Z23
-	VPSRLD      $0x0a, Z21, Z26
-	VPRORD      $0x11, Z21, Z27
-	VPRORD      $0x13, Z21, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z23, Z23
-	VPADDD      Z23, Z6, Z6
-	VPADDD.BCST 436(AX), Z6, Z6
-	VMOVDQA32   Z3, Z26
-	VPTERNLOGD  $0xca, Z5, Z4, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x19, Z3, Z26
-	VPRORD      $0x06, Z3, Z27
-	VPRORD      $0x0b, Z3, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z26
-	VPTERNLOGD  $0xe8, Z9, Z8, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x16, Z7, Z26
-	VPRORD      $0x02, Z7, Z27
-	VPRORD      $0x0d, Z7, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
+	VMOVDQA      448(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       416(AX), Y10, Y10
+	VPADDD       192(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, 416(AX)
+	VPBROADCASTD 436(CX), Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y10, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y4, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x06, Y2, Y0
+	VPSLLD       $0x1a, Y2, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y2, Y9
+	VPSLLD       $0x15, Y2, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y2, Y9
+	VPSLLD       $0x07, Y2, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y7, Y8, Y9
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x02, Y6, Y0
+	VPSLLD       $0x1e, Y6, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y6, Y9
+	VPSLLD       $0x13, Y6, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y6, Y9
+	VPSLLD       $0x0a, Y6, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y5, Y5
 
 	// Round 46
-	VPADDD      Z17, Z24, Z24
-	VPSRLD      $0x03, Z25, Z26
-	VPRORD      $0x07, Z25, Z27
-	VPRORD      $0x12, Z25, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z24, Z24
-	VPSRLD      $0x0a, Z22, Z26
-	VPRORD      $0x11, Z22, Z27
-	VPRORD      $0x13, Z22, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z24, Z24
-	VPADDD      Z24, Z5, Z5
-	VPADDD.BCST 440(AX), Z5, Z5
-	VMOVDQA32   Z2, Z26
-	VPTERNLOGD  $0xca, Z4, Z3, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x19, Z2, Z26
-	VPRORD      $0x06, Z2, Z27
-	VPRORD      $0x0b, Z2, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z26
-	VPTERNLOGD  $0xe8, Z8, Z7, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x16, Z6, Z26
-	VPRORD      $0x02, Z6, Z27
-	VPRORD      $0x0d, Z6, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
+	VMOVDQA      480(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       448(AX), Y9, Y9
+	VPADDD       224(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 448(AX)
+	VPBROADCASTD 440(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y9, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y11
+	VPSLLD       $0x15, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y1, Y11
+	VPSLLD       $0x07, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y11
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y11
+	VPSLLD       $0x13, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y5, Y11
+	VPSLLD       $0x0a, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 47
-	VPADDD      Z18, Z25, Z25
-	VPSRLD      $0x03, Z10, Z26
-	VPRORD      $0x07, Z10, Z27
-	VPRORD      $0x12, Z10, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z25, Z25
-	VPSRLD      $0x0a, Z23, Z26
-	VPRORD      $0x11, Z23, Z27
-	VPRORD      $0x13, Z23, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z25, Z25
-	VPADDD      Z25, Z4, Z4
-	VPADDD.BCST 444(AX), Z4, Z4
-	VMOVDQA32   Z9, Z26
-	VPTERNLOGD  $0xca, Z3, Z2, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x19, Z9, Z26
-	VPRORD      $0x06, Z9, Z27
-	VPRORD      $0x0b, Z9, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z26
-	VPTERNLOGD  $0xe8, Z7, Z6, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x16, Z5, Z26
-	VPRORD      $0x02, Z5, Z27
-	VPRORD      $0x0d, Z5, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
+	VMOVDQA      (AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       480(AX), Y11, Y11
+	VPADDD       256(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 480(AX)
+	VPBROADCASTD 444(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y11, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y10
+	VPSLLD       $0x15, Y8, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y8, Y10
+	VPSLLD       $0x07, Y8, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y10
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y10
+	VPSLLD       $0x13, Y4, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y4, Y10
+	VPSLLD       $0x0a, Y4, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// Round 48
-	VPADDD      Z19, Z10, Z10
-	VPSRLD      $0x03, Z11, Z26
-	VPRORD      $0x07, Z11, Z27
-	VPRORD      $0x12, Z11, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z10, Z10
-	VPSRLD      $0x0a, Z24, Z26
-	VPRORD      $0x11, Z24, Z27
-	VPRORD      $0x13, Z24, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z10, Z10
-	VPADDD      Z10, Z3, Z3
-	VPADDD.BCST 448(AX), Z3, Z3
-	VMOVDQA32   Z8, Z26
-	VPTERNLOGD  $0xca, Z2, Z9, Z26
-	VPADDD      Z26, Z3, Z3
-	VPRORD      $0x19, Z8, Z26
-	VPRORD      $0x06, Z8, Z27
-	VPRORD      $0x0b, Z8, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z26
-	VPTERNLOGD  $0xe8, Z6, Z5, Z26
-	VPADDD      Z26, Z3, Z3
-	VPRORD      $0x16, Z4, Z26
-	VPRORD      $0x02, Z4, Z27
-	VPRORD      $0x0d, Z4, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z3, Z3
+	VMOVDQA      32(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       (AX), Y10, Y10
+	VPADDD       288(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, (AX)
+	VPBROADCASTD 448(CX), Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y10, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x06, Y7, Y0
+	VPSLLD       $0x1a, Y7, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y7, Y9
+	VPSLLD       $0x15, Y7, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y7, Y9
+	VPSLLD       $0x07, Y7, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y4, Y5, Y9
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x02, Y3, Y0
+	VPSLLD       $0x1e, Y3, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y3, Y9
+	VPSLLD       $0x13, Y3, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y3, Y9
+	VPSLLD       $0x0a, Y3, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y2, Y2
 
 	// Round 49
-	VPADDD      Z20, Z11, Z11
-	VPSRLD      $0x03, Z12, Z26
-	VPRORD      $0x07, Z12, Z27
-	VPRORD      $0x12, Z12, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z11, Z11
-	VPSRLD      $0x0a, Z25, Z26
-	VPRORD      $0x11, Z25, Z27
-	VPRORD      $0x13, Z25, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z11, Z11
-	VPADDD      Z11, Z2, Z2
-	VPADDD.BCST 452(AX), Z2, Z2
-	VMOVDQA32   Z7, Z26
-	VPTERNLOGD  $0xca, Z9, Z8, Z26
-	VPADDD      Z26, Z2, Z2
-	VPRORD      $0x19, Z7, Z26
-	VPRORD      $0x06, Z7, Z27
-	VPRORD      $0x0b, Z7, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z26
-	VPTERNLOGD  $0xe8, Z5, Z4, Z26
-	VPADDD      Z26, Z2, Z2
-	VPRORD      $0x16, Z3, Z26
-	VPRORD      $0x02, Z3, Z27
-	VPRORD      $0x0d, Z3, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z2, Z2
+	VMOVDQA      64(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       32(AX), Y9, Y9
+	VPADDD       320(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 32(AX)
+	VPBROADCASTD 452(CX), Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y9, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y8, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x06, Y6, Y0
+	VPSLLD       $0x1a, Y6, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y6, Y11
+	VPSLLD       $0x15, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y6, Y11
+	VPSLLD       $0x07, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y3, Y4, Y11
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x02, Y2, Y0
+	VPSLLD       $0x1e, Y2, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y2, Y11
+	VPSLLD       $0x13, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y2, Y11
+	VPSLLD       $0x0a, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y1, Y1
 
 	// Round 50
-	VPADDD      Z21, Z12, Z12
-	VPSRLD      $0x03, Z13, Z26
-	VPRORD      $0x07, Z13, Z27
-	VPRORD      $0x12, Z13, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z12, Z12
-	VPSRLD      $0x0a, Z10, Z26
-	VPRORD      $0x11, Z10, Z27
-	VPRORD      $0x13, Z10, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z12, Z12
-	VPADDD      Z12, Z9, Z9
-	VPADDD.BCST 456(AX), Z9, Z9
-	VMOVDQA32   Z6, Z26
-	VPTERNLOGD  $0xca, Z8, Z7, Z26
-	VPADDD      Z26, Z9, Z9
-	VPRORD      $0x19, Z6, Z26
-	VPRORD      $0x06, Z6, Z27
-	VPRORD      $0x0b, Z6, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z26
-	VPTERNLOGD  $0xe8, Z4, Z3, Z26
-	VPADDD      Z26, Z9, Z9
-	VPRORD      $0x16, Z2, Z26
-	VPRORD      $0x02, Z2, Z27
-	VPRORD      $0x0d, Z2, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z9, Z9
+	VMOVDQA      96(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       64(AX), Y11, Y11
+	VPADDD       352(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 64(AX)
+	VPBROADCASTD 456(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y11, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y10
+	VPSLLD       $0x15, Y5, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y5, Y10
+	VPSLLD       $0x07, Y5, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y10
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y10
+	VPSLLD       $0x13, Y1, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y1, Y10
+	VPSLLD       $0x0a, Y1, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 51
-	VPADDD      Z22, Z13, Z13
-	VPSRLD      $0x03, Z14, Z26
-	VPRORD      $0x07, Z14, Z27
-	VPRORD      $0x12, Z14, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z13, Z13
-	VPSRLD      $0x0a, Z11, Z26
-	VPRORD      $0x11, Z11, Z27
-	VPRORD      $0x13, Z11, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z13, Z13
-	VPADDD      Z13, Z8, Z8
-	VPADDD.BCST 460(AX), Z8, Z8
-	VMOVDQA32   Z5, Z26
-	VPTERNLOGD  $0xca, Z7, Z6, Z26
-	VPADDD      Z26, Z8, Z8
-	VPRORD      $0x19, Z5, Z26
-	VPRORD      $0x06, Z5, Z27
-	VPRORD      $0x0b, Z5, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z26
-	VPTERNLOGD  $0xe8, Z3, Z2, Z26
-	VPADDD      Z26, Z8, Z8
-	VPRORD      $0x16, Z9, Z26
-	VPRORD      $0x02, Z9, Z27
-	VPRORD      $0x0d, Z9, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z8, Z8
+	VMOVDQA      128(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       96(AX), Y10, Y10
+	VPADDD       384(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, 96(AX)
+	VPBROADCASTD 460(CX), Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y10, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y6, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x06, Y4, Y0
+	VPSLLD       $0x1a, Y4, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y4, Y9
+	VPSLLD       $0x15, Y4, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y4, Y9
+	VPSLLD       $0x07, Y4, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y1, Y2, Y9
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x02, Y8, Y0
+	VPSLLD       $0x1e, Y8, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y8, Y9
+	VPSLLD       $0x13, Y8, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y8, Y9
+	VPSLLD       $0x0a, Y8, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y7, Y7
 
 	// Round 52
-	VPADDD      Z23, Z14, Z14
-	VPSRLD      $0x03, Z15, Z26
-	VPRORD      $0x07, Z15, Z27
-	VPRORD      $0x12, Z15, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z14, Z14
-	VPSRLD      $0x0a, Z12, Z26
-	VPRORD      $0x11, Z12, Z27
-	VPRORD      $0x13, Z12, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z14, Z14
-	VPADDD      Z14, Z7, Z7
-	VPADDD.BCST 464(AX), Z7, Z7
-	VMOVDQA32   Z4, Z26
-	VPTERNLOGD  $0xca, Z6, Z5, Z26
-	VPADDD      Z26, Z7, Z7
-	VPRORD      $0x19, Z4, Z26
-	VPRORD      $0x06, Z4, Z27
-	VPRORD      $0x0b, Z4, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z26
-	VPTERNLOGD  $0xe8, Z2, Z9, Z26
-	VPADDD      Z26, Z7, Z7
-	VPRORD      $0x16, Z8, Z26
-	VPRORD      $0x02, Z8, Z27
-	VPRORD      $0x0d, Z8, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z7, Z7
+	VMOVDQA      160(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       128(AX), Y9, Y9
+	VPADDD       416(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 128(AX)
+	VPBROADCASTD 464(CX), Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y9, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y5, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x06, Y3, Y0
+	VPSLLD       $0x1a, Y3, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y3, Y11
+	VPSLLD       $0x15, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y3, Y11
+	VPSLLD       $0x07, Y3, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y8, Y1, Y11
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x02, Y7, Y0
+	VPSLLD       $0x1e, Y7, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y7, Y11
+	VPSLLD       $0x13, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y7, Y11
+	VPSLLD       $0x0a, Y7, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y6, Y6
 
 	// Round 53
-	VPADDD      Z24, Z15, Z15
-	VPSRLD      $0x03, Z16, Z26
-	VPRORD      $0x07, Z16, Z27
-	VPRORD      $0x12, Z16, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z15, Z15
-	VPSRLD      $0x0a, Z13, Z26
-	VPRORD      $0x11, Z13, Z27
-	VPRORD      $0x13, Z13, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z15, Z15
-	VPADDD      Z15, Z6, Z6
-	VPADDD.BCST 468(AX), Z6, Z6
-	VMOVDQA32   Z3, Z26
-	VPTERNLOGD  $0xca, Z5, Z4, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x19, Z3, Z26
-	VPRORD      $0x06, Z3, Z27
-	VPRORD      $0x0b, Z3, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z26
-	VPTERNLOGD  $0xe8, Z9, Z8, Z26
-	VPADDD      Z26, Z6, Z6
-	VPRORD      $0x16, Z7, Z26
-	VPRORD      $0x02, Z7, Z27
-	VPRORD      $0x0d, Z7, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z6, Z6
+	VMOVDQA      192(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       160(AX), Y11, Y11
+	VPADDD       448(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 160(AX)
+	VPBROADCASTD 468(CX), Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y11, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y4, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x06, Y2, Y0
+	VPSLLD       $0x1a, Y2, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y2, Y10
+	VPSLLD       $0x15, Y2, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y2, Y10
+	VPSLLD       $0x07, Y2, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y7, Y8, Y10
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x02, Y6, Y0
+	VPSLLD       $0x1e, Y6, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y6, Y10
+	VPSLLD       $0x13, Y6, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y6, Y10
+	VPSLLD       $0x0a, Y6, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y5, Y5
 
 	// Round 54
-	VPADDD      Z25, Z16, Z16
-	VPSRLD      $0x03, Z17, Z26
-	VPRORD      $0x07, Z17, Z27
-	VPRORD      $0x12, Z17, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z16, Z16
-	VPSRLD      $0x0a, Z14, Z26
-	VPRORD      $0x11, Z14, Z27
-	VPRORD      $0x13, Z14, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z16, Z16
-	VPADDD      Z16, Z5, Z5
-	VPADDD.BCST 472(AX), Z5, Z5
-	VMOVDQA32   Z2, Z26
-	VPTERNLOGD  $0xca, Z4, Z3, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x19, Z2, Z26
-	VPRORD      $0x06, Z2, Z27
-	VPRORD      $0x0b, Z2, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z26
-	VPTERNLOGD  $0xe8, Z8, Z7, Z26
-	VPADDD      Z26, Z5, Z5
-	VPRORD      $0x16, Z6, Z26
-	VPRORD      $0x02, Z6, Z27
-	VPRORD      $0x0d, Z6, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z5, Z5
+	VMOVDQA      224(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       192(AX), Y10, Y10
+	VPADDD       480(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VMOVDQA      Y10, 192(AX)
+	VPBROADCASTD 472(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y10, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y9
+	VPSLLD       $0x15, Y1, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y1, Y9
+	VPSLLD       $0x07, Y1, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y9
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y9
+	VPSLLD       $0x13, Y5, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y5, Y9
+	VPSLLD       $0x0a, Y5, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 55
-	VPADDD      Z10, Z17, Z17
-	VPSRLD      $0x03, Z18, Z26
-	VPRORD      $0x07, Z18, Z27
-	VPRORD      $0x12, Z18, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z17, Z17
-	VPSRLD      $0x0a, Z15, Z26
-	VPRORD      $0x11, Z15, Z27
-	VPRORD      $0x13, Z15, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z17, Z17
-	VPADDD      Z17, Z4, Z4
-	VPADDD.BCST 476(AX), Z4, Z4
-	VMOVDQA32   Z9, Z26
-	VPTERNLOGD  $0xca, Z3, Z2, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x19, Z9, Z26
-	VPRORD      $0x06, Z9, Z27
-	VPRORD      $0x0b, Z9, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z26
-	VPTERNLOGD  $0xe8, Z7, Z6, Z26
-	VPADDD      Z26, Z4, Z4
-	VPRORD      $0x16, Z5, Z26
-	VPRORD      $0x02, Z5, Z27
-	VPRORD      $0x0d, Z5, Z28
-	VPTERNLOGD  $0x96, Z27, Z28, Z26
-	VPADDD      Z26, Z4, Z4
+	VMOVDQA      256(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       224(AX), Y9, Y9
+	VPADDD       (AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VMOVDQA      Y9, 224(AX)
+	VPBROADCASTD 476(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y9, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y11
+	VPSLLD       $0x15, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y8, Y11
+	VPSLLD       $0x07, Y8, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y11
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y11
+	VPSLLD       $0x13, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y4, Y11
+	VPSLLD       $0x0a, Y4, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// Round 56
-	VPADDD      Z11, Z18, Z18
-	VPSRLD      $0x03, Z19, Z11
-	VPRORD      $0x07, Z19, Z26
-	VPRORD      $0x12, Z19, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z11
-	VPADDD      Z11, Z18, Z18
-	VPSRLD      $0x0a, Z16, Z11
-	VPRORD      $0x11, Z16, Z26
-	VPRORD      $0x13, Z16, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z11
-	VPADDD      Z11, Z18, Z18
-	VPADDD      Z18, Z3, Z3
-	VPADDD.BCST 480(AX), Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xca, Z2, Z9, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x19, Z8, Z11
-	VPRORD      $0x06, Z8, Z26
-	VPRORD      $0x0b, Z8, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z11
-	VPADDD      Z11, Z3, Z3
-	VPADDD      Z3, Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xe8, Z6, Z5, Z11
-	VPADDD      Z11, Z3, Z3
-	VPRORD      $0x16, Z4, Z11
-	VPRORD      $0x02, Z4, Z26
-	VPRORD      $0x0d, Z4, Z27
-	VPTERNLOGD  $0x96, Z26, Z27, Z11
-	VPADDD      Z11, Z3, Z3
+	VMOVDQA      288(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       256(AX), Y11, Y11
+	VPADDD       32(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VMOVDQA      Y11, 256(AX)
+	VPBROADCASTD 480(CX), Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y11, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x06, Y7, Y0
+	VPSLLD       $0x1a, Y7, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y7, Y10
+	VPSLLD       $0x15, Y7, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y7, Y10
+	VPSLLD       $0x07, Y7, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPADDD       Y2, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y4, Y5, Y10
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y2, Y2
+	VPSRLD       $0x02, Y3, Y0
+	VPSLLD       $0x1e, Y3, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y3, Y10
+	VPSLLD       $0x13, Y3, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y3, Y10
+	VPSLLD       $0x0a, Y3, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y2, Y2
 
 	// Round 57
-	VPADDD      Z12, Z19, Z19
-	VPSRLD      $0x03, Z20, Z11
-	VPRORD      $0x07, Z20, Z12
-	VPRORD      $0x12, Z20, Z26
-	VPTERNLOGD  $0x96, Z12, Z26, Z11
-	VPADDD      Z11, Z19, Z19
-	VPSRLD      $0x0a, Z17, Z11
-	VPRORD      $0x11, Z17, Z12
-	VPRORD      $0x13, Z17, Z26
-	VPTERNLOGD  $0x96, Z12, Z26, Z11
-	VPADDD      Z11, Z19, Z19
-	VPADDD      Z19, Z2, Z2
-	VPADDD.BCST 484(AX), Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xca, Z9, Z8, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x19, Z7, Z11
-	VPRORD      $0x06, Z7, Z12
-	VPRORD      $0x0b, Z7, Z26
-	VPTERNLOGD  $0x96, Z12, Z26, Z11
-	VPADDD      Z11, Z2, Z2
-	VPADDD      Z2, Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xe8, Z5, Z4, Z11
-	VPADDD      Z11, Z2, Z2
-	VPRORD      $0x16, Z3, Z11
-	VPRORD      $0x02, Z3, Z12
-	VPRORD      $0x0d, Z3, Z26
-	VPTERNLOGD  $0x96, Z12, Z26, Z11
-	VPADDD      Z11, Z2, Z2
+	VMOVDQA      320(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       288(AX), Y10, Y10
+	VPADDD       64(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VPBROADCASTD 484(CX), Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y10, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y8, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x06, Y6, Y0
+	VPSLLD       $0x1a, Y6, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y6, Y9
+	VPSLLD       $0x15, Y6, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y6, Y9
+	VPSLLD       $0x07, Y6, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPADDD       Y1, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y3, Y4, Y9
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y1, Y1
+	VPSRLD       $0x02, Y2, Y0
+	VPSLLD       $0x1e, Y2, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y2, Y9
+	VPSLLD       $0x13, Y2, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y2, Y9
+	VPSLLD       $0x0a, Y2, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y1, Y1
 
 	// Round 58
-	VPADDD      Z13, Z20, Z20
-	VPSRLD      $0x03, Z21, Z11
-	VPRORD      $0x07, Z21, Z12
-	VPRORD      $0x12, Z21, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z20, Z20
-	VPSRLD      $0x0a, Z18, Z11
-	VPRORD      $0x11, Z18, Z12
-	VPRORD      $0x13, Z18, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z20, Z20
-	VPADDD      Z20, Z9, Z9
-	VPADDD.BCST 488(AX), Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xca, Z8, Z7, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x19, Z6, Z11
-	VPRORD      $0x06, Z6, Z12
-	VPRORD      $0x0b, Z6, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z9, Z9
-	VPADDD      Z9, Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xe8, Z4, Z3, Z11
-	VPADDD      Z11, Z9, Z9
-	VPRORD      $0x16, Z2, Z11
-	VPRORD      $0x02, Z2, Z12
-	VPRORD      $0x0d, Z2, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z9, Z9
+	VMOVDQA      352(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       320(AX), Y9, Y9
+	VPADDD       96(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VPBROADCASTD 488(CX), Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y9, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y7, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x06, Y5, Y0
+	VPSLLD       $0x1a, Y5, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y5, Y11
+	VPSLLD       $0x15, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y5, Y11
+	VPSLLD       $0x07, Y5, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPADDD       Y8, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y2, Y3, Y11
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
+	VPSRLD       $0x02, Y1, Y0
+	VPSLLD       $0x1e, Y1, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y1, Y11
+	VPSLLD       $0x13, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y1, Y11
+	VPSLLD       $0x0a, Y1, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y8, Y8
 
 	// Round 59
-	VPADDD      Z14, Z21, Z21
-	VPSRLD      $0x03, Z22, Z11
-	VPRORD      $0x07, Z22, Z12
-	VPRORD      $0x12, Z22, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z21, Z21
-	VPSRLD      $0x0a, Z19, Z11
-	VPRORD      $0x11, Z19, Z12
-	VPRORD      $0x13, Z19, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z21, Z21
-	VPADDD      Z21, Z8, Z8
-	VPADDD.BCST 492(AX), Z8, Z8
-	VMOVDQA32   Z5, Z11
-	VPTERNLOGD  $0xca, Z7, Z6, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x19, Z5, Z11
-	VPRORD      $0x06, Z5, Z12
-	VPRORD      $0x0b, Z5, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z8, Z8
-	VPADDD      Z8, Z4, Z4
-	VMOVDQA32   Z9, Z11
-	VPTERNLOGD  $0xe8, Z3, Z2, Z11
-	VPADDD      Z11, Z8, Z8
-	VPRORD      $0x16, Z9, Z11
-	VPRORD      $0x02, Z9, Z12
-	VPRORD      $0x0d, Z9, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z8, Z8
+	VMOVDQA      384(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       352(AX), Y11, Y11
+	VPADDD       128(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VPBROADCASTD 492(CX), Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y11, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y6, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x06, Y4, Y0
+	VPSLLD       $0x1a, Y4, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y4, Y10
+	VPSLLD       $0x15, Y4, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y4, Y10
+	VPSLLD       $0x07, Y4, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y1, Y2, Y10
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
+	VPSRLD       $0x02, Y8, Y0
+	VPSLLD       $0x1e, Y8, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y8, Y10
+	VPSLLD       $0x13, Y8, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y8, Y10
+	VPSLLD       $0x0a, Y8, Y12
+	VPXOR        Y12, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y7, Y7
 
 	// Round 60
-	VPADDD      Z15, Z22, Z22
-	VPSRLD      $0x03, Z23, Z11
-	VPRORD      $0x07, Z23, Z12
-	VPRORD      $0x12, Z23, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z22, Z22
-	VPSRLD      $0x0a, Z20, Z11
-	VPRORD      $0x11, Z20, Z12
-	VPRORD      $0x13, Z20, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z22, Z22
-	VPADDD      Z22, Z7, Z7
-	VPADDD.BCST 496(AX), Z7, Z7
-	VMOVDQA32   Z4, Z11
-	VPTERNLOGD  $0xca, Z6, Z5, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x19, Z4, Z11
-	VPRORD      $0x06, Z4, Z12
-	VPRORD      $0x0b, Z4, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z7, Z7
-	VPADDD      Z7, Z3, Z3
-	VMOVDQA32   Z8, Z11
-	VPTERNLOGD  $0xe8, Z2, Z9, Z11
-	VPADDD      Z11, Z7, Z7
-	VPRORD      $0x16, Z8, Z11
-	VPRORD      $0x02, Z8, Z12
-	VPRORD      $0x0d, Z8, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z7, Z7
+	VMOVDQA      416(AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y10, Y10
+	VPADDD       384(AX), Y10, Y10
+	VPADDD       160(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y12
+	VPSLLD       $0x0f, Y9, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y9, Y12
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VPBROADCASTD 496(CX), Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y10, Y6, Y6
+	VPXOR        Y4, Y5, Y0
+	VPAND        Y3, Y0, Y0
+	VPXOR        Y5, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x06, Y3, Y0
+	VPSLLD       $0x1a, Y3, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0b, Y3, Y9
+	VPSLLD       $0x15, Y3, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x19, Y3, Y9
+	VPSLLD       $0x07, Y3, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPXOR        Y8, Y1, Y0
+	VPAND        Y8, Y1, Y9
+	VPAND        Y7, Y0, Y0
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
+	VPSRLD       $0x02, Y7, Y0
+	VPSLLD       $0x1e, Y7, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x0d, Y7, Y9
+	VPSLLD       $0x13, Y7, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPSRLD       $0x16, Y7, Y9
+	VPSLLD       $0x0a, Y7, Y12
+	VPXOR        Y12, Y9, Y9
+	VPXOR        Y9, Y0, Y0
+	VPADDD       Y0, Y6, Y6
 
 	// Round 61
-	VPADDD      Z16, Z23, Z23
-	VPSRLD      $0x03, Z24, Z11
-	VPRORD      $0x07, Z24, Z12
-	VPRORD      $0x12, Z24, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z23, Z23
-	VPSRLD      $0x0a, Z21, Z11
-	VPRORD      $0x11, Z21, Z12
-	VPRORD      $0x13, Z21, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z23, Z23
-	VPADDD      Z23, Z6, Z6
-	VPADDD.BCST 500(AX), Z6, Z6
-	VMOVDQA32   Z3, Z11
-	VPTERNLOGD  $0xca, Z5, Z4, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x19, Z3, Z11
-	VPRORD      $0x06, Z3, Z12
-	VPRORD      $0x0b, Z3, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z6, Z6
-	VPADDD      Z6, Z2, Z2
-	VMOVDQA32   Z7, Z11
-	VPTERNLOGD  $0xe8, Z9, Z8, Z11
-	VPADDD      Z11, Z6, Z6
-	VPRORD      $0x16, Z7, Z11
-	VPRORD      $0x02, Z7, Z12
-	VPRORD      $0x0d, Z7, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z6, Z6
+	VMOVDQA      448(AX), Y0
+	VPSRLD       $0x03, Y0, Y9
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y9, Y9
+	VPADDD       416(AX), Y9, Y9
+	VPADDD       192(AX), Y9, Y9
+	VPSRLD       $0x0a, Y11, Y0
+	VPSRLD       $0x11, Y11, Y12
+	VPSLLD       $0x0f, Y11, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y11, Y12
+	VPSLLD       $0x0d, Y11, Y11
+	VPXOR        Y11, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y9, Y9
+	VPBROADCASTD 500(CX), Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y9, Y5, Y5
+	VPXOR        Y3, Y4, Y0
+	VPAND        Y2, Y0, Y0
+	VPXOR        Y4, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x06, Y2, Y0
+	VPSLLD       $0x1a, Y2, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0b, Y2, Y11
+	VPSLLD       $0x15, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x19, Y2, Y11
+	VPSLLD       $0x07, Y2, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPXOR        Y7, Y8, Y0
+	VPAND        Y7, Y8, Y11
+	VPAND        Y6, Y0, Y0
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
+	VPSRLD       $0x02, Y6, Y0
+	VPSLLD       $0x1e, Y6, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x0d, Y6, Y11
+	VPSLLD       $0x13, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x16, Y6, Y11
+	VPSLLD       $0x0a, Y6, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y5, Y5
 
 	// Round 62
-	VPADDD      Z17, Z24, Z24
-	VPSRLD      $0x03, Z25, Z11
-	VPRORD      $0x07, Z25, Z12
-	VPRORD      $0x12, Z25, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z24, Z24
-	VPSRLD      $0x0a, Z22, Z11
-	VPRORD      $0x11, Z22, Z12
-	VPRORD      $0x13, Z22, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z24, Z24
-	VPADDD      Z24, Z5, Z5
-	VPADDD.BCST 504(AX), Z5, Z5
-	VMOVDQA32   Z2, Z11
-	VPTERNLOGD  $0xca, Z4, Z3, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x19, Z2, Z11
-	VPRORD      $0x06, Z2, Z12
-	VPRORD      $0x0b, Z2, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z5, Z5
-	VPADDD      Z5, Z9, Z9
-	VMOVDQA32   Z6, Z11
-	VPTERNLOGD  $0xe8, Z8, Z7, Z11
-	VPADDD      Z11, Z5, Z5
-	VPRORD      $0x16, Z6, Z11
-	VPRORD      $0x02, Z6, Z12
-	VPRORD      $0x0d, Z6, Z13
-	VPTERNLOGD  $0x96, Z12, Z13, Z11
-	VPADDD      Z11, Z5, Z5
+	VMOVDQA      480(AX), Y0
+	VPSRLD       $0x03, Y0, Y11
+	VPSRLD       $0x07, Y0, Y12
+	VPSLLD       $0x19, Y0, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPSRLD       $0x12, Y0, Y12
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y12, Y12
+	VPXOR        Y12, Y11, Y11
+	VPADDD       448(AX), Y11, Y11
+	VPADDD       224(AX), Y11, Y11
+	VPSRLD       $0x0a, Y10, Y0
+	VPSRLD       $0x11, Y10, Y12
+	VPSLLD       $0x0f, Y10, Y13
+	VPXOR        Y13, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPSRLD       $0x13, Y10, Y12
+	VPSLLD       $0x0d, Y10, Y10
+	VPXOR        Y10, Y12, Y12
+	VPXOR        Y12, Y0, Y0
+	VPADDD       Y0, Y11, Y11
+	VPBROADCASTD 504(CX), Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y11, Y4, Y4
+	VPXOR        Y2, Y3, Y0
+	VPAND        Y1, Y0, Y0
+	VPXOR        Y3, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x06, Y1, Y0
+	VPSLLD       $0x1a, Y1, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0b, Y1, Y10
+	VPSLLD       $0x15, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x19, Y1, Y10
+	VPSLLD       $0x07, Y1, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPADDD       Y4, Y8, Y8
+	VPXOR        Y6, Y7, Y0
+	VPAND        Y6, Y7, Y10
+	VPAND        Y5, Y0, Y0
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
+	VPSRLD       $0x02, Y5, Y0
+	VPSLLD       $0x1e, Y5, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x0d, Y5, Y10
+	VPSLLD       $0x13, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPSRLD       $0x16, Y5, Y10
+	VPSLLD       $0x0a, Y5, Y11
+	VPXOR        Y11, Y10, Y10
+	VPXOR        Y10, Y0, Y0
+	VPADDD       Y0, Y4, Y4
 
 	// Round 63
-	VPADDD      Z18, Z25, Z25
-	VPSRLD      $0x03, Z10, Z11
-	VPRORD      $0x07, Z10, Z12
-	VPRORD      $0x12, Z10, Z10
-	VPTERNLOGD  $0x96, Z12, Z10, Z11
-	VPADDD      Z11, Z25, Z25
-	VPSRLD      $0x0a, Z23, Z10
-	VPRORD      $0x11, Z23, Z11
-	VPRORD      $0x13, Z23, Z12
-	VPTERNLOGD  $0x96, Z11, Z12, Z10
-	VPADDD      Z10, Z25, Z25
-	VPADDD      Z25, Z4, Z4
-	VPADDD.BCST 508(AX), Z4, Z4
-	VMOVDQA32   Z9, Z10
-	VPTERNLOGD  $0xca, Z3, Z2, Z10
-	VPADDD      Z10, Z4, Z4
-	VPRORD      $0x19, Z9, Z2
-	VPRORD      $0x06, Z9, Z3
-	VPRORD      $0x0b, Z9, Z9
-	VPTERNLOGD  $0x96, Z3, Z9, Z2
-	VPADDD      Z2, Z4, Z4
-	VPADDD      Z4, Z8, Z8
-	VMOVDQA32   Z5, Z2
-	VPTERNLOGD  $0xe8, Z7, Z6, Z2
-	VPADDD      Z2, Z4, Z4
-	VPRORD      $0x16, Z5, Z2
-	VPRORD      $0x02, Z5, Z3
-	VPRORD      $0x0d, Z5, Z5
-	VPTERNLOGD  $0x96, Z3, Z5, Z2
-	VPADDD      Z2, Z4, Z4
+	VMOVDQA      (AX), Y0
+	VPSRLD       $0x03, Y0, Y10
+	VPSRLD       $0x07, Y0, Y11
+	VPSLLD       $0x19, Y0, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPSRLD       $0x12, Y0, Y11
+	VPSLLD       $0x0e, Y0, Y0
+	VPXOR        Y0, Y11, Y11
+	VPXOR        Y11, Y10, Y10
+	VPADDD       480(AX), Y10, Y10
+	VPADDD       256(AX), Y10, Y10
+	VPSRLD       $0x0a, Y9, Y0
+	VPSRLD       $0x11, Y9, Y11
+	VPSLLD       $0x0f, Y9, Y12
+	VPXOR        Y12, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPSRLD       $0x13, Y9, Y11
+	VPSLLD       $0x0d, Y9, Y9
+	VPXOR        Y9, Y11, Y11
+	VPXOR        Y11, Y0, Y0
+	VPADDD       Y0, Y10, Y10
+	VPBROADCASTD 508(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y10, Y3, Y3
+	VPXOR        Y1, Y2, Y0
+	VPAND        Y8, Y0, Y0
+	VPXOR        Y2, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x06, Y8, Y0
+	VPSLLD       $0x1a, Y8, Y1
+	VPXOR        Y1, Y0, Y0
+	VPSRLD       $0x0b, Y8, Y1
+	VPSLLD       $0x15, Y8, Y2
+	VPXOR        Y2, Y1, Y1
+	VPXOR        Y1, Y0, Y0
+	VPSRLD       $0x19, Y8, Y1
+	VPSLLD       $0x07, Y8, Y2
+	VPXOR        Y2, Y1, Y1
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPADDD       Y3, Y7, Y7
+	VPXOR        Y5, Y6, Y0
+	VPAND        Y5, Y6, Y1
+	VPAND        Y4, Y0, Y0
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y3, Y3
+	VPSRLD       $0x02, Y4, Y0
+	VPSLLD       $0x1e, Y4, Y1
+	VPXOR        Y1, Y0, Y0
+	VPSRLD       $0x0d, Y4, Y1
+	VPSLLD       $0x13, Y4, Y2
+	VPXOR        Y2, Y1, Y1
+	VPXOR        Y1, Y0, Y0
+	VPSRLD       $0x16, Y4, Y1
+	VPSLLD       $0x0a, Y4, Y2
+	VPXOR        Y2, Y1, Y1
+	VPXOR        Y1, Y0, Y0
+	VPADDD       Y0, Y3, Y3
 
 	// The hash's first word: is it small enough?
-	VPADDD.BCST 544(AX), Z4, Z4
-	VPCMPUD     $0x02, Z1, Z4, K1
-	KMOVW       K1, CX
-	TESTL       CX, CX
-	JNZ         found
-	VPADDD.BCST table<>+384(SB), Z0, Z0
-	ADDQ        $0x10, BX
-	DECQ        DX
-	JNZ         group
-	JMP         none
+	VPBROADCASTD 544(CX), Y0
+	VPADDD       Y0, Y3, Y3
+	VMOVD        BX, X0
+	VPBROADCASTD X0, Y0
+	VPMINUD      Y3, Y0, Y0
+	VPCMPEQD     Y3, Y0, Y0
+	VMOVMSKPS    Y0, R8
+	TESTL        R8, R8
+	JNZ          found
+	ADDL         $0x08, DX
+	ADDQ         $0x08, DI
+	DECQ         SI
+	JNZ          group
+	JMP          none
 
 found:
-	BSFL CX, CX
-	ADDQ CX, BX
+	BSFL R8, R8
+	ADDQ R8, DI
 
 none:
-	MOVQ BX, tried+32(FP)
+	MOVQ DI, tried+32(FP)
+	VZEROUPPER
+	RET
+
+// func scanAVX512(c *uint32, low uint32, groups uint64, high uint32) (tried uint64)
+// Requires: AVX, AVX512F
+TEXT ·scanAVX512(SB), $2112-40
+	LEAQ  64(SP), AX
+	ANDQ  $-64, AX
+	MOVQ  c+0(FP), CX
+	MOVL  low+8(FP), DX
+	MOVL  high+24(FP), BX
+	MOVQ  groups+16(FP), SI
+	XORQ  DI, DI
+	TESTQ SI, SI
+	JZ    none
+
+group:
+	// State after round 9, to which the low word of the nonce is only added
+	VPBROADCASTD DX, Z0
+	VPADDD       table<>+384(SB), Z0, Z0
+	VMOVDQA32    Z0, 576(AX)
+	VPBROADCASTD 512(CX), Z1
+	VPBROADCASTD 516(CX), Z2
+	VPBROADCASTD 520(CX), Z3
+	VPBROADCASTD 524(CX), Z4
+	VPBROADCASTD 528(CX), Z5
+	VPBROADCASTD 532(CX), Z6
+	VPBROADCASTD 536(CX), Z7
+	VPBROADCASTD 540(CX), Z8
+	VPADDD       Z0, Z1, Z1
+	VPADDD       Z0, Z5, Z5
+	VPBROADCASTD DX, Z0
+	VPADDD       table<>+448(SB), Z0, Z0
+	VMOVDQA32    Z0, 1600(AX)
+	VPBROADCASTD 512(CX), Z9
+	VPBROADCASTD 516(CX), Z10
+	VPBROADCASTD 520(CX), Z11
+	VPBROADCASTD 524(CX), Z12
+	VPBROADCASTD 528(CX), Z13
+	VPBROADCASTD 532(CX), Z14
+	VPBROADCASTD 536(CX), Z15
+	VPBROADCASTD 540(CX), Z16
+	VPADDD       Z0, Z9, Z9
+	VPADDD       Z0, Z13, Z13
+
+	// Round 10
+	VPADDD.BCST 296(CX), Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xca, Z7, Z6, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x19, Z5, Z0
+	VPRORD      $0x06, Z5, Z17
+	VPRORD      $0x0b, Z5, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z8, Z8
+	VPADDD      Z8, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xe8, Z3, Z2, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x16, Z1, Z0
+	VPRORD      $0x02, Z1, Z17
+	VPRORD      $0x0d, Z1, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z8, Z8
+	VPADDD.BCST 296(CX), Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xca, Z15, Z14, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x19, Z13, Z0
+	VPRORD      $0x06, Z13, Z17
+	VPRORD      $0x0b, Z13, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z16, Z16
+	VPADDD      Z16, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xe8, Z11, Z10, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x16, Z9, Z0
+	VPRORD      $0x02, Z9, Z17
+	VPRORD      $0x0d, Z9, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z16, Z16
+
+	// Round 11
+	VPADDD.BCST 300(CX), Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xca, Z6, Z5, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x19, Z4, Z0
+	VPRORD      $0x06, Z4, Z17
+	VPRORD      $0x0b, Z4, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z7, Z7
+	VPADDD      Z7, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xe8, Z2, Z1, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x16, Z8, Z0
+	VPRORD      $0x02, Z8, Z17
+	VPRORD      $0x0d, Z8, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z7, Z7
+	VPADDD.BCST 300(CX), Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xca, Z14, Z13, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x19, Z12, Z0
+	VPRORD      $0x06, Z12, Z17
+	VPRORD      $0x0b, Z12, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z15, Z15
+	VPADDD      Z15, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xe8, Z10, Z9, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x16, Z16, Z0
+	VPRORD      $0x02, Z16, Z17
+	VPRORD      $0x0d, Z16, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z15, Z15
+
+	// Round 12
+	VPADDD.BCST 304(CX), Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xca, Z5, Z4, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x19, Z3, Z0
+	VPRORD      $0x06, Z3, Z17
+	VPRORD      $0x0b, Z3, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z6, Z6
+	VPADDD      Z6, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xe8, Z1, Z8, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x16, Z7, Z0
+	VPRORD      $0x02, Z7, Z17
+	VPRORD      $0x0d, Z7, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z6, Z6
+	VPADDD.BCST 304(CX), Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xca, Z13, Z12, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x19, Z11, Z0
+	VPRORD      $0x06, Z11, Z17
+	VPRORD      $0x0b, Z11, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z14, Z14
+	VPADDD      Z14, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xe8, Z9, Z16, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x16, Z15, Z0
+	VPRORD      $0x02, Z15, Z17
+	VPRORD      $0x0d, Z15, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z14, Z14
+
+	// Round 13
+	VPADDD.BCST 308(CX), Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xca, Z4, Z3, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x19, Z2, Z0
+	VPRORD      $0x06, Z2, Z17
+	VPRORD      $0x0b, Z2, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD      Z5, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xe8, Z8, Z7, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x16, Z6, Z0
+	VPRORD      $0x02, Z6, Z17
+	VPRORD      $0x0d, Z6, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD.BCST 308(CX), Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xca, Z12, Z11, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x19, Z10, Z0
+	VPRORD      $0x06, Z10, Z17
+	VPRORD      $0x0b, Z10, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z13, Z13
+	VPADDD      Z13, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xe8, Z16, Z15, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x16, Z14, Z0
+	VPRORD      $0x02, Z14, Z17
+	VPRORD      $0x0d, Z14, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z13, Z13
+
+	// Round 14
+	VPADDD.BCST 312(CX), Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xca, Z3, Z2, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x19, Z1, Z0
+	VPRORD      $0x06, Z1, Z17
+	VPRORD      $0x0b, Z1, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z4, Z4
+	VPADDD      Z4, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xe8, Z7, Z6, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x16, Z5, Z0
+	VPRORD      $0x02, Z5, Z17
+	VPRORD      $0x0d, Z5, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z4, Z4
+	VPADDD.BCST 312(CX), Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xca, Z11, Z10, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x19, Z9, Z0
+	VPRORD      $0x06, Z9, Z17
+	VPRORD      $0x0b, Z9, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z12, Z12
+	VPADDD      Z12, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xe8, Z15, Z14, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x16, Z13, Z0
+	VPRORD      $0x02, Z13, Z17
+	VPRORD      $0x0d, Z13, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z12, Z12
+
+	// Round 15
+	VPADDD.BCST 316(CX), Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xca, Z2, Z1, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x19, Z8, Z0
+	VPRORD      $0x06, Z8, Z17
+	VPRORD      $0x0b, Z8, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD      Z3, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xe8, Z6, Z5, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x16, Z4, Z0
+	VPRORD      $0x02, Z4, Z17
+	VPRORD      $0x0d, Z4, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD.BCST 316(CX), Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xca, Z10, Z9, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x19, Z16, Z0
+	VPRORD      $0x06, Z16, Z17
+	VPRORD      $0x0b, Z16, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z11, Z11
+	VPADDD      Z11, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xe8, Z14, Z13, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x16, Z12, Z0
+	VPRORD      $0x02, Z12, Z17
+	VPRORD      $0x0d, Z12, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z11, Z11
+
+	// Round 16
+	VPBROADCASTD 64(CX), Z0
+	VPADDD       576(AX), Z0, Z0
+	VMOVDQA32    Z0, (AX)
+	VPADDD.BCST  320(CX), Z2, Z2
+	VPADDD       Z0, Z2, Z2
+	VMOVDQA32    Z7, Z17
+	VPTERNLOGD   $0xca, Z1, Z8, Z17
+	VPADDD       Z17, Z2, Z2
+	VPRORD       $0x19, Z7, Z17
+	VPRORD       $0x06, Z7, Z18
+	VPRORD       $0x0b, Z7, Z19
+	VPTERNLOGD   $0x96, Z18, Z19, Z17
+	VPADDD       Z17, Z2, Z2
+	VPADDD       Z2, Z6, Z6
+	VMOVDQA32    Z3, Z17
+	VPTERNLOGD   $0xe8, Z5, Z4, Z17
+	VPADDD       Z17, Z2, Z2
+	VPRORD       $0x16, Z3, Z17
+	VPRORD       $0x02, Z3, Z18
+	VPRORD       $0x0d, Z3, Z19
+	VPTERNLOGD   $0x96, Z18, Z19, Z17
+	VPADDD       Z17, Z2, Z2
+	VPBROADCASTD 64(CX), Z17
+	VPADDD       1600(AX), Z17, Z17
+	VMOVDQA32    Z17, 1024(AX)
+	VPADDD.BCST  320(CX), Z10, Z10
+	VPADDD       Z17, Z10, Z10
+	VMOVDQA32    Z15, Z18
+	VPTERNLOGD   $0xca, Z9, Z16, Z18
+	VPADDD       Z18, Z10, Z10
+	VPRORD       $0x19, Z15, Z18
+	VPRORD       $0x06, Z15, Z19
+	VPRORD       $0x0b, Z15, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z10, Z10
+	VPADDD       Z10, Z14, Z14
+	VMOVDQA32    Z11, Z18
+	VPTERNLOGD   $0xe8, Z13, Z12, Z18
+	VPADDD       Z18, Z10, Z10
+	VPRORD       $0x16, Z11, Z18
+	VPRORD       $0x02, Z11, Z19
+	VPRORD       $0x0d, Z11, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z10, Z10
+
+	// Round 17
+	VPADDD.BCST 324(CX), Z1, Z1
+	VMOVDQA32   Z6, Z18
+	VPTERNLOGD  $0xca, Z8, Z7, Z18
+	VPADDD      Z18, Z1, Z1
+	VPRORD      $0x19, Z6, Z18
+	VPRORD      $0x06, Z6, Z19
+	VPRORD      $0x0b, Z6, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z18
+	VPADDD      Z18, Z1, Z1
+	VPADDD      Z1, Z5, Z5
+	VMOVDQA32   Z2, Z18
+	VPTERNLOGD  $0xe8, Z4, Z3, Z18
+	VPADDD      Z18, Z1, Z1
+	VPRORD      $0x16, Z2, Z18
+	VPRORD      $0x02, Z2, Z19
+	VPRORD      $0x0d, Z2, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z18
+	VPADDD      Z18, Z1, Z1
+	VPADDD.BCST 324(CX), Z9, Z9
+	VMOVDQA32   Z14, Z18
+	VPTERNLOGD  $0xca, Z16, Z15, Z18
+	VPADDD      Z18, Z9, Z9
+	VPRORD      $0x19, Z14, Z18
+	VPRORD      $0x06, Z14, Z19
+	VPRORD      $0x0b, Z14, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z18
+	VPADDD      Z18, Z9, Z9
+	VPADDD      Z9, Z13, Z13
+	VMOVDQA32   Z10, Z18
+	VPTERNLOGD  $0xe8, Z12, Z11, Z18
+	VPADDD      Z18, Z9, Z9
+	VPRORD      $0x16, Z10, Z18
+	VPRORD      $0x02, Z10, Z19
+	VPRORD      $0x0d, Z10, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z18
+	VPADDD      Z18, Z9, Z9
+
+	// Round 18
+	VPBROADCASTD 72(CX), Z18
+	VPSRLD       $0x0a, Z0, Z19
+	VPRORD       $0x11, Z0, Z20
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z20, Z0, Z19
+	VPADDD       Z19, Z18, Z18
+	VMOVDQA32    Z18, 128(AX)
+	VPADDD.BCST  328(CX), Z8, Z8
+	VPADDD       Z18, Z8, Z8
+	VMOVDQA32    Z5, Z0
+	VPTERNLOGD   $0xca, Z7, Z6, Z0
+	VPADDD       Z0, Z8, Z8
+	VPRORD       $0x19, Z5, Z0
+	VPRORD       $0x06, Z5, Z19
+	VPRORD       $0x0b, Z5, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z0
+	VPADDD       Z0, Z8, Z8
+	VPADDD       Z8, Z4, Z4
+	VMOVDQA32    Z1, Z0
+	VPTERNLOGD   $0xe8, Z3, Z2, Z0
+	VPADDD       Z0, Z8, Z8
+	VPRORD       $0x16, Z1, Z0
+	VPRORD       $0x02, Z1, Z19
+	VPRORD       $0x0d, Z1, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z0
+	VPADDD       Z0, Z8, Z8
+	VPBROADCASTD 72(CX), Z0
+	VPSRLD       $0x0a, Z17, Z19
+	VPRORD       $0x11, Z17, Z20
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z20, Z17, Z19
+	VPADDD       Z19, Z0, Z0
+	VMOVDQA32    Z0, 1152(AX)
+	VPADDD.BCST  328(CX), Z16, Z16
+	VPADDD       Z0, Z16, Z16
+	VMOVDQA32    Z13, Z17
+	VPTERNLOGD   $0xca, Z15, Z14, Z17
+	VPADDD       Z17, Z16, Z16
+	VPRORD       $0x19, Z13, Z17
+	VPRORD       $0x06, Z13, Z19
+	VPRORD       $0x0b, Z13, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z17
+	VPADDD       Z17, Z16, Z16
+	VPADDD       Z16, Z12, Z12
+	VMOVDQA32    Z9, Z17
+	VPTERNLOGD   $0xe8, Z11, Z10, Z17
+	VPADDD       Z17, Z16, Z16
+	VPRORD       $0x16, Z9, Z17
+	VPRORD       $0x02, Z9, Z19
+	VPRORD       $0x0d, Z9, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z17
+	VPADDD       Z17, Z16, Z16
+
+	// Round 19
+	VPADDD.BCST 332(CX), Z7, Z7
+	VMOVDQA32   Z4, Z17
+	VPTERNLOGD  $0xca, Z6, Z5, Z17
+	VPADDD      Z17, Z7, Z7
+	VPRORD      $0x19, Z4, Z17
+	VPRORD      $0x06, Z4, Z19
+	VPRORD      $0x0b, Z4, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z17
+	VPADDD      Z17, Z7, Z7
+	VPADDD      Z7, Z3, Z3
+	VMOVDQA32   Z8, Z17
+	VPTERNLOGD  $0xe8, Z2, Z1, Z17
+	VPADDD      Z17, Z7, Z7
+	VPRORD      $0x16, Z8, Z17
+	VPRORD      $0x02, Z8, Z19
+	VPRORD      $0x0d, Z8, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z17
+	VPADDD      Z17, Z7, Z7
+	VPADDD.BCST 332(CX), Z15, Z15
+	VMOVDQA32   Z12, Z17
+	VPTERNLOGD  $0xca, Z14, Z13, Z17
+	VPADDD      Z17, Z15, Z15
+	VPRORD      $0x19, Z12, Z17
+	VPRORD      $0x06, Z12, Z19
+	VPRORD      $0x0b, Z12, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z17
+	VPADDD      Z17, Z15, Z15
+	VPADDD      Z15, Z11, Z11
+	VMOVDQA32   Z16, Z17
+	VPTERNLOGD  $0xe8, Z10, Z9, Z17
+	VPADDD      Z17, Z15, Z15
+	VPRORD      $0x16, Z16, Z17
+	VPRORD      $0x02, Z16, Z19
+	VPRORD      $0x0d, Z16, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z17
+	VPADDD      Z17, Z15, Z15
+
+	// Round 20
+	VPBROADCASTD 80(CX), Z17
+	VPSRLD       $0x0a, Z18, Z19
+	VPRORD       $0x11, Z18, Z20
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z20, Z18, Z19
+	VPADDD       Z19, Z17, Z17
+	VMOVDQA32    Z17, 256(AX)
+	VPADDD.BCST  336(CX), Z6, Z6
+	VPADDD       Z17, Z6, Z6
+	VMOVDQA32    Z3, Z18
+	VPTERNLOGD   $0xca, Z5, Z4, Z18
+	VPADDD       Z18, Z6, Z6
+	VPRORD       $0x19, Z3, Z18
+	VPRORD       $0x06, Z3, Z19
+	VPRORD       $0x0b, Z3, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z6, Z6
+	VPADDD       Z6, Z2, Z2
+	VMOVDQA32    Z7, Z18
+	VPTERNLOGD   $0xe8, Z1, Z8, Z18
+	VPADDD       Z18, Z6, Z6
+	VPRORD       $0x16, Z7, Z18
+	VPRORD       $0x02, Z7, Z19
+	VPRORD       $0x0d, Z7, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z6, Z6
+	VPBROADCASTD 80(CX), Z18
+	VPSRLD       $0x0a, Z0, Z19
+	VPRORD       $0x11, Z0, Z20
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z20, Z0, Z19
+	VPADDD       Z19, Z18, Z18
+	VMOVDQA32    Z18, 1280(AX)
+	VPADDD.BCST  336(CX), Z14, Z14
+	VPADDD       Z18, Z14, Z14
+	VMOVDQA32    Z11, Z0
+	VPTERNLOGD   $0xca, Z13, Z12, Z0
+	VPADDD       Z0, Z14, Z14
+	VPRORD       $0x19, Z11, Z0
+	VPRORD       $0x06, Z11, Z19
+	VPRORD       $0x0b, Z11, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z0
+	VPADDD       Z0, Z14, Z14
+	VPADDD       Z14, Z10, Z10
+	VMOVDQA32    Z15, Z0
+	VPTERNLOGD   $0xe8, Z9, Z16, Z0
+	VPADDD       Z0, Z14, Z14
+	VPRORD       $0x16, Z15, Z0
+	VPRORD       $0x02, Z15, Z19
+	VPRORD       $0x0d, Z15, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z0
+	VPADDD       Z0, Z14, Z14
+
+	// Round 21
+	VPADDD.BCST 340(CX), Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xca, Z4, Z3, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x19, Z2, Z0
+	VPRORD      $0x06, Z2, Z19
+	VPRORD      $0x0b, Z2, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD      Z5, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xe8, Z8, Z7, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x16, Z6, Z0
+	VPRORD      $0x02, Z6, Z19
+	VPRORD      $0x0d, Z6, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD.BCST 340(CX), Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xca, Z12, Z11, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x19, Z10, Z0
+	VPRORD      $0x06, Z10, Z19
+	VPRORD      $0x0b, Z10, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z0
+	VPADDD      Z0, Z13, Z13
+	VPADDD      Z13, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xe8, Z16, Z15, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x16, Z14, Z0
+	VPRORD      $0x02, Z14, Z19
+	VPRORD      $0x0d, Z14, Z20
+	VPTERNLOGD  $0x96, Z19, Z20, Z0
+	VPADDD      Z0, Z13, Z13
+
+	// Round 22
+	VPBROADCASTD 88(CX), Z0
+	VPSRLD       $0x0a, Z17, Z19
+	VPRORD       $0x11, Z17, Z20
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z20, Z17, Z19
+	VPADDD       Z19, Z0, Z0
+	VMOVDQA32    Z0, 384(AX)
+	VPADDD.BCST  344(CX), Z4, Z4
+	VPADDD       Z0, Z4, Z4
+	VMOVDQA32    Z1, Z17
+	VPTERNLOGD   $0xca, Z3, Z2, Z17
+	VPADDD       Z17, Z4, Z4
+	VPRORD       $0x19, Z1, Z17
+	VPRORD       $0x06, Z1, Z19
+	VPRORD       $0x0b, Z1, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z17
+	VPADDD       Z17, Z4, Z4
+	VPADDD       Z4, Z8, Z8
+	VMOVDQA32    Z5, Z17
+	VPTERNLOGD   $0xe8, Z7, Z6, Z17
+	VPADDD       Z17, Z4, Z4
+	VPRORD       $0x16, Z5, Z17
+	VPRORD       $0x02, Z5, Z19
+	VPRORD       $0x0d, Z5, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z17
+	VPADDD       Z17, Z4, Z4
+	VPBROADCASTD 88(CX), Z17
+	VPSRLD       $0x0a, Z18, Z19
+	VPRORD       $0x11, Z18, Z20
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z20, Z18, Z19
+	VPADDD       Z19, Z17, Z17
+	VMOVDQA32    Z17, 1408(AX)
+	VPADDD.BCST  344(CX), Z12, Z12
+	VPADDD       Z17, Z12, Z12
+	VMOVDQA32    Z9, Z18
+	VPTERNLOGD   $0xca, Z11, Z10, Z18
+	VPADDD       Z18, Z12, Z12
+	VPRORD       $0x19, Z9, Z18
+	VPRORD       $0x06, Z9, Z19
+	VPRORD       $0x0b, Z9, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z12, Z12
+	VPADDD       Z12, Z16, Z16
+	VMOVDQA32    Z13, Z18
+	VPTERNLOGD   $0xe8, Z15, Z14, Z18
+	VPADDD       Z18, Z12, Z12
+	VPRORD       $0x16, Z13, Z18
+	VPRORD       $0x02, Z13, Z19
+	VPRORD       $0x0d, Z13, Z20
+	VPTERNLOGD   $0x96, Z19, Z20, Z18
+	VPADDD       Z18, Z12, Z12
+
+	// Round 23
+	VPBROADCASTD 92(CX), Z18
+	VPADDD       (AX), Z18, Z18
+	VMOVDQA32    Z18, 448(AX)
+	VPADDD.BCST  348(CX), Z3, Z3
+	VPADDD       Z18, Z3, Z3
+	VMOVDQA32    Z8, Z19
+	VPTERNLOGD   $0xca, Z2, Z1, Z19
+	VPADDD       Z19, Z3, Z3
+	VPRORD       $0x19, Z8, Z19
+	VPRORD       $0x06, Z8, Z20
+	VPRORD       $0x0b, Z8, Z21
+	VPTERNLOGD   $0x96, Z20, Z21, Z19
+	VPADDD       Z19, Z3, Z3
+	VPADDD       Z3, Z7, Z7
+	VMOVDQA32    Z4, Z19
+	VPTERNLOGD   $0xe8, Z6, Z5, Z19
+	VPADDD       Z19, Z3, Z3
+	VPRORD       $0x16, Z4, Z19
+	VPRORD       $0x02, Z4, Z20
+	VPRORD       $0x0d, Z4, Z21
+	VPTERNLOGD   $0x96, Z20, Z21, Z19
+	VPADDD       Z19, Z3, Z3
+	VPBROADCASTD 92(CX), Z19
+	VPADDD       1024(AX), Z19, Z19
+	VMOVDQA32    Z19, 1472(AX)
+	VPADDD.BCST  348(CX), Z11, Z11
+	VPADDD       Z19, Z11, Z11
+	VMOVDQA32    Z16, Z20
+	VPTERNLOGD   $0xca, Z10, Z9, Z20
+	VPADDD       Z20, Z11, Z11
+	VPRORD       $0x19, Z16, Z20
+	VPRORD       $0x06, Z16, Z21
+	VPRORD       $0x0b, Z16, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z11, Z11
+	VPADDD       Z11, Z15, Z15
+	VMOVDQA32    Z12, Z20
+	VPTERNLOGD   $0xe8, Z14, Z13, Z20
+	VPADDD       Z20, Z11, Z11
+	VPRORD       $0x16, Z12, Z20
+	VPRORD       $0x02, Z12, Z21
+	VPRORD       $0x0d, Z12, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z11, Z11
+
+	// Round 24
+	VPBROADCASTD 96(CX), Z20
+	VMOVDQA32    576(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z20, Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 512(AX)
+	VPADDD.BCST  352(CX), Z2, Z2
+	VPADDD       Z20, Z2, Z2
+	VMOVDQA32    Z7, Z0
+	VPTERNLOGD   $0xca, Z1, Z8, Z0
+	VPADDD       Z0, Z2, Z2
+	VPRORD       $0x19, Z7, Z0
+	VPRORD       $0x06, Z7, Z21
+	VPRORD       $0x0b, Z7, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z2, Z2
+	VPADDD       Z2, Z6, Z6
+	VMOVDQA32    Z3, Z0
+	VPTERNLOGD   $0xe8, Z5, Z4, Z0
+	VPADDD       Z0, Z2, Z2
+	VPRORD       $0x16, Z3, Z0
+	VPRORD       $0x02, Z3, Z21
+	VPRORD       $0x0d, Z3, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z2, Z2
+	VPBROADCASTD 96(CX), Z0
+	VMOVDQA32    1600(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, 1536(AX)
+	VPADDD.BCST  352(CX), Z10, Z10
+	VPADDD       Z0, Z10, Z10
+	VMOVDQA32    Z15, Z17
+	VPTERNLOGD   $0xca, Z9, Z16, Z17
+	VPADDD       Z17, Z10, Z10
+	VPRORD       $0x19, Z15, Z17
+	VPRORD       $0x06, Z15, Z21
+	VPRORD       $0x0b, Z15, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z10, Z10
+	VPADDD       Z10, Z14, Z14
+	VMOVDQA32    Z11, Z17
+	VPTERNLOGD   $0xe8, Z13, Z12, Z17
+	VPADDD       Z17, Z10, Z10
+	VPRORD       $0x16, Z11, Z17
+	VPRORD       $0x02, Z11, Z21
+	VPRORD       $0x0d, Z11, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z10, Z10
+
+	// Round 25
+	VPBROADCASTD 100(CX), Z17
+	VPADDD       576(AX), Z17, Z17
+	VPADDD       128(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 576(AX)
+	VPADDD.BCST  356(CX), Z1, Z1
+	VPADDD       Z17, Z1, Z1
+	VMOVDQA32    Z6, Z18
+	VPTERNLOGD   $0xca, Z8, Z7, Z18
+	VPADDD       Z18, Z1, Z1
+	VPRORD       $0x19, Z6, Z18
+	VPRORD       $0x06, Z6, Z21
+	VPRORD       $0x0b, Z6, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z1, Z1
+	VPADDD       Z1, Z5, Z5
+	VMOVDQA32    Z2, Z18
+	VPTERNLOGD   $0xe8, Z4, Z3, Z18
+	VPADDD       Z18, Z1, Z1
+	VPRORD       $0x16, Z2, Z18
+	VPRORD       $0x02, Z2, Z21
+	VPRORD       $0x0d, Z2, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z1, Z1
+	VPBROADCASTD 100(CX), Z18
+	VPADDD       1600(AX), Z18, Z18
+	VPADDD       1152(AX), Z18, Z18
+	VPSRLD       $0x0a, Z19, Z21
+	VPRORD       $0x11, Z19, Z22
+	VPRORD       $0x13, Z19, Z19
+	VPTERNLOGD   $0x96, Z22, Z19, Z21
+	VPADDD       Z21, Z18, Z18
+	VMOVDQA32    Z18, 1600(AX)
+	VPADDD.BCST  356(CX), Z9, Z9
+	VPADDD       Z18, Z9, Z9
+	VMOVDQA32    Z14, Z19
+	VPTERNLOGD   $0xca, Z16, Z15, Z19
+	VPADDD       Z19, Z9, Z9
+	VPRORD       $0x19, Z14, Z19
+	VPRORD       $0x06, Z14, Z21
+	VPRORD       $0x0b, Z14, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z9, Z9
+	VPADDD       Z9, Z13, Z13
+	VMOVDQA32    Z10, Z19
+	VPTERNLOGD   $0xe8, Z12, Z11, Z19
+	VPADDD       Z19, Z9, Z9
+	VPRORD       $0x16, Z10, Z19
+	VPRORD       $0x02, Z10, Z21
+	VPRORD       $0x0d, Z10, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z9, Z9
+
+	// Round 26
+	VPBROADCASTD 104(CX), Z19
+	VPSRLD       $0x0a, Z20, Z21
+	VPRORD       $0x11, Z20, Z22
+	VPRORD       $0x13, Z20, Z20
+	VPTERNLOGD   $0x96, Z22, Z20, Z21
+	VPADDD       Z21, Z19, Z19
+	VMOVDQA32    Z19, 640(AX)
+	VPADDD.BCST  360(CX), Z8, Z8
+	VPADDD       Z19, Z8, Z8
+	VMOVDQA32    Z5, Z20
+	VPTERNLOGD   $0xca, Z7, Z6, Z20
+	VPADDD       Z20, Z8, Z8
+	VPRORD       $0x19, Z5, Z20
+	VPRORD       $0x06, Z5, Z21
+	VPRORD       $0x0b, Z5, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z8, Z8
+	VPADDD       Z8, Z4, Z4
+	VMOVDQA32    Z1, Z20
+	VPTERNLOGD   $0xe8, Z3, Z2, Z20
+	VPADDD       Z20, Z8, Z8
+	VPRORD       $0x16, Z1, Z20
+	VPRORD       $0x02, Z1, Z21
+	VPRORD       $0x0d, Z1, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z8, Z8
+	VPBROADCASTD 104(CX), Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 1664(AX)
+	VPADDD.BCST  360(CX), Z16, Z16
+	VPADDD       Z20, Z16, Z16
+	VMOVDQA32    Z13, Z0
+	VPTERNLOGD   $0xca, Z15, Z14, Z0
+	VPADDD       Z0, Z16, Z16
+	VPRORD       $0x19, Z13, Z0
+	VPRORD       $0x06, Z13, Z21
+	VPRORD       $0x0b, Z13, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z16, Z16
+	VPADDD       Z16, Z12, Z12
+	VMOVDQA32    Z9, Z0
+	VPTERNLOGD   $0xe8, Z11, Z10, Z0
+	VPADDD       Z0, Z16, Z16
+	VPRORD       $0x16, Z9, Z0
+	VPRORD       $0x02, Z9, Z21
+	VPRORD       $0x0d, Z9, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z16, Z16
+
+	// Round 27
+	VPBROADCASTD 108(CX), Z0
+	VPADDD       256(AX), Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, 704(AX)
+	VPADDD.BCST  364(CX), Z7, Z7
+	VPADDD       Z0, Z7, Z7
+	VMOVDQA32    Z4, Z17
+	VPTERNLOGD   $0xca, Z6, Z5, Z17
+	VPADDD       Z17, Z7, Z7
+	VPRORD       $0x19, Z4, Z17
+	VPRORD       $0x06, Z4, Z21
+	VPRORD       $0x0b, Z4, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z7, Z7
+	VPADDD       Z7, Z3, Z3
+	VMOVDQA32    Z8, Z17
+	VPTERNLOGD   $0xe8, Z2, Z1, Z17
+	VPADDD       Z17, Z7, Z7
+	VPRORD       $0x16, Z8, Z17
+	VPRORD       $0x02, Z8, Z21
+	VPRORD       $0x0d, Z8, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z7, Z7
+	VPBROADCASTD 108(CX), Z17
+	VPADDD       1280(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 1728(AX)
+	VPADDD.BCST  364(CX), Z15, Z15
+	VPADDD       Z17, Z15, Z15
+	VMOVDQA32    Z12, Z18
+	VPTERNLOGD   $0xca, Z14, Z13, Z18
+	VPADDD       Z18, Z15, Z15
+	VPRORD       $0x19, Z12, Z18
+	VPRORD       $0x06, Z12, Z21
+	VPRORD       $0x0b, Z12, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z15, Z15
+	VPADDD       Z15, Z11, Z11
+	VMOVDQA32    Z16, Z18
+	VPTERNLOGD   $0xe8, Z10, Z9, Z18
+	VPADDD       Z18, Z15, Z15
+	VPRORD       $0x16, Z16, Z18
+	VPRORD       $0x02, Z16, Z21
+	VPRORD       $0x0d, Z16, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z15, Z15
+
+	// Round 28
+	VPBROADCASTD 112(CX), Z18
+	VPSRLD       $0x0a, Z19, Z21
+	VPRORD       $0x11, Z19, Z22
+	VPRORD       $0x13, Z19, Z19
+	VPTERNLOGD   $0x96, Z22, Z19, Z21
+	VPADDD       Z21, Z18, Z18
+	VMOVDQA32    Z18, 768(AX)
+	VPADDD.BCST  368(CX), Z6, Z6
+	VPADDD       Z18, Z6, Z6
+	VMOVDQA32    Z3, Z19
+	VPTERNLOGD   $0xca, Z5, Z4, Z19
+	VPADDD       Z19, Z6, Z6
+	VPRORD       $0x19, Z3, Z19
+	VPRORD       $0x06, Z3, Z21
+	VPRORD       $0x0b, Z3, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z6, Z6
+	VPADDD       Z6, Z2, Z2
+	VMOVDQA32    Z7, Z19
+	VPTERNLOGD   $0xe8, Z1, Z8, Z19
+	VPADDD       Z19, Z6, Z6
+	VPRORD       $0x16, Z7, Z19
+	VPRORD       $0x02, Z7, Z21
+	VPRORD       $0x0d, Z7, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z6, Z6
+	VPBROADCASTD 112(CX), Z19
+	VPSRLD       $0x0a, Z20, Z21
+	VPRORD       $0x11, Z20, Z22
+	VPRORD       $0x13, Z20, Z20
+	VPTERNLOGD   $0x96, Z22, Z20, Z21
+	VPADDD       Z21, Z19, Z19
+	VMOVDQA32    Z19, 1792(AX)
+	VPADDD.BCST  368(CX), Z14, Z14
+	VPADDD       Z19, Z14, Z14
+	VMOVDQA32    Z11, Z20
+	VPTERNLOGD   $0xca, Z13, Z12, Z20
+	VPADDD       Z20, Z14, Z14
+	VPRORD       $0x19, Z11, Z20
+	VPRORD       $0x06, Z11, Z21
+	VPRORD       $0x0b, Z11, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z14, Z14
+	VPADDD       Z14, Z10, Z10
+	VMOVDQA32    Z15, Z20
+	VPTERNLOGD   $0xe8, Z9, Z16, Z20
+	VPADDD       Z20, Z14, Z14
+	VPRORD       $0x16, Z15, Z20
+	VPRORD       $0x02, Z15, Z21
+	VPRORD       $0x0d, Z15, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z14, Z14
+
+	// Round 29
+	VPBROADCASTD 116(CX), Z20
+	VPADDD       384(AX), Z20, Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 832(AX)
+	VPADDD.BCST  372(CX), Z5, Z5
+	VPADDD       Z20, Z5, Z5
+	VMOVDQA32    Z2, Z0
+	VPTERNLOGD   $0xca, Z4, Z3, Z0
+	VPADDD       Z0, Z5, Z5
+	VPRORD       $0x19, Z2, Z0
+	VPRORD       $0x06, Z2, Z21
+	VPRORD       $0x0b, Z2, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z5, Z5
+	VPADDD       Z5, Z1, Z1
+	VMOVDQA32    Z6, Z0
+	VPTERNLOGD   $0xe8, Z8, Z7, Z0
+	VPADDD       Z0, Z5, Z5
+	VPRORD       $0x16, Z6, Z0
+	VPRORD       $0x02, Z6, Z21
+	VPRORD       $0x0d, Z6, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z5, Z5
+	VPBROADCASTD 116(CX), Z0
+	VPADDD       1408(AX), Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, 1856(AX)
+	VPADDD.BCST  372(CX), Z13, Z13
+	VPADDD       Z0, Z13, Z13
+	VMOVDQA32    Z10, Z17
+	VPTERNLOGD   $0xca, Z12, Z11, Z17
+	VPADDD       Z17, Z13, Z13
+	VPRORD       $0x19, Z10, Z17
+	VPRORD       $0x06, Z10, Z21
+	VPRORD       $0x0b, Z10, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z13, Z13
+	VPADDD       Z13, Z9, Z9
+	VMOVDQA32    Z14, Z17
+	VPTERNLOGD   $0xe8, Z16, Z15, Z17
+	VPADDD       Z17, Z13, Z13
+	VPRORD       $0x16, Z14, Z17
+	VPRORD       $0x02, Z14, Z21
+	VPRORD       $0x0d, Z14, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z13, Z13
+
+	// Round 30
+	VPBROADCASTD 120(CX), Z17
+	VPADDD       448(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 896(AX)
+	VPADDD.BCST  376(CX), Z4, Z4
+	VPADDD       Z17, Z4, Z4
+	VMOVDQA32    Z1, Z18
+	VPTERNLOGD   $0xca, Z3, Z2, Z18
+	VPADDD       Z18, Z4, Z4
+	VPRORD       $0x19, Z1, Z18
+	VPRORD       $0x06, Z1, Z21
+	VPRORD       $0x0b, Z1, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z4, Z4
+	VPADDD       Z4, Z8, Z8
+	VMOVDQA32    Z5, Z18
+	VPTERNLOGD   $0xe8, Z7, Z6, Z18
+	VPADDD       Z18, Z4, Z4
+	VPRORD       $0x16, Z5, Z18
+	VPRORD       $0x02, Z5, Z21
+	VPRORD       $0x0d, Z5, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z4, Z4
+	VPBROADCASTD 120(CX), Z18
+	VPADDD       1472(AX), Z18, Z18
+	VPSRLD       $0x0a, Z19, Z21
+	VPRORD       $0x11, Z19, Z22
+	VPRORD       $0x13, Z19, Z19
+	VPTERNLOGD   $0x96, Z22, Z19, Z21
+	VPADDD       Z21, Z18, Z18
+	VMOVDQA32    Z18, 1920(AX)
+	VPADDD.BCST  376(CX), Z12, Z12
+	VPADDD       Z18, Z12, Z12
+	VMOVDQA32    Z9, Z19
+	VPTERNLOGD   $0xca, Z11, Z10, Z19
+	VPADDD       Z19, Z12, Z12
+	VPRORD       $0x19, Z9, Z19
+	VPRORD       $0x06, Z9, Z21
+	VPRORD       $0x0b, Z9, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z12, Z12
+	VPADDD       Z12, Z16, Z16
+	VMOVDQA32    Z13, Z19
+	VPTERNLOGD   $0xe8, Z15, Z14, Z19
+	VPADDD       Z19, Z12, Z12
+	VPRORD       $0x16, Z13, Z19
+	VPRORD       $0x02, Z13, Z21
+	VPRORD       $0x0d, Z13, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z12, Z12
+
+	// Round 31
+	VPBROADCASTD 124(CX), Z19
+	VMOVDQA32    (AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z19, Z19
+	VPADDD       512(AX), Z19, Z19
+	VPSRLD       $0x0a, Z20, Z21
+	VPRORD       $0x11, Z20, Z22
+	VPRORD       $0x13, Z20, Z20
+	VPTERNLOGD   $0x96, Z22, Z20, Z21
+	VPADDD       Z21, Z19, Z19
+	VMOVDQA32    Z19, 960(AX)
+	VPADDD.BCST  380(CX), Z3, Z3
+	VPADDD       Z19, Z3, Z3
+	VMOVDQA32    Z8, Z20
+	VPTERNLOGD   $0xca, Z2, Z1, Z20
+	VPADDD       Z20, Z3, Z3
+	VPRORD       $0x19, Z8, Z20
+	VPRORD       $0x06, Z8, Z21
+	VPRORD       $0x0b, Z8, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z3, Z3
+	VPADDD       Z3, Z7, Z7
+	VMOVDQA32    Z4, Z20
+	VPTERNLOGD   $0xe8, Z6, Z5, Z20
+	VPADDD       Z20, Z3, Z3
+	VPRORD       $0x16, Z4, Z20
+	VPRORD       $0x02, Z4, Z21
+	VPRORD       $0x0d, Z4, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z3, Z3
+	VPBROADCASTD 124(CX), Z20
+	VMOVDQA32    1024(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z20, Z20
+	VPADDD       1536(AX), Z20, Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 1984(AX)
+	VPADDD.BCST  380(CX), Z11, Z11
+	VPADDD       Z20, Z11, Z11
+	VMOVDQA32    Z16, Z0
+	VPTERNLOGD   $0xca, Z10, Z9, Z0
+	VPADDD       Z0, Z11, Z11
+	VPRORD       $0x19, Z16, Z0
+	VPRORD       $0x06, Z16, Z21
+	VPRORD       $0x0b, Z16, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z11, Z11
+	VPADDD       Z11, Z15, Z15
+	VMOVDQA32    Z12, Z0
+	VPTERNLOGD   $0xe8, Z14, Z13, Z0
+	VPADDD       Z0, Z11, Z11
+	VPRORD       $0x16, Z12, Z0
+	VPRORD       $0x02, Z12, Z21
+	VPRORD       $0x0d, Z12, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z11, Z11
+
+	// Round 32
+	VPBROADCASTD 128(CX), Z0
+	VPADDD       (AX), Z0, Z0
+	VPADDD       576(AX), Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, (AX)
+	VPADDD.BCST  384(CX), Z2, Z2
+	VPADDD       Z0, Z2, Z2
+	VMOVDQA32    Z7, Z17
+	VPTERNLOGD   $0xca, Z1, Z8, Z17
+	VPADDD       Z17, Z2, Z2
+	VPRORD       $0x19, Z7, Z17
+	VPRORD       $0x06, Z7, Z21
+	VPRORD       $0x0b, Z7, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z2, Z2
+	VPADDD       Z2, Z6, Z6
+	VMOVDQA32    Z3, Z17
+	VPTERNLOGD   $0xe8, Z5, Z4, Z17
+	VPADDD       Z17, Z2, Z2
+	VPRORD       $0x16, Z3, Z17
+	VPRORD       $0x02, Z3, Z21
+	VPRORD       $0x0d, Z3, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z2, Z2
+	VPBROADCASTD 128(CX), Z17
+	VPADDD       1024(AX), Z17, Z17
+	VPADDD       1600(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 1024(AX)
+	VPADDD.BCST  384(CX), Z10, Z10
+	VPADDD       Z17, Z10, Z10
+	VMOVDQA32    Z15, Z18
+	VPTERNLOGD   $0xca, Z9, Z16, Z18
+	VPADDD       Z18, Z10, Z10
+	VPRORD       $0x19, Z15, Z18
+	VPRORD       $0x06, Z15, Z21
+	VPRORD       $0x0b, Z15, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z10, Z10
+	VPADDD       Z10, Z14, Z14
+	VMOVDQA32    Z11, Z18
+	VPTERNLOGD   $0xe8, Z13, Z12, Z18
+	VPADDD       Z18, Z10, Z10
+	VPRORD       $0x16, Z11, Z18
+	VPRORD       $0x02, Z11, Z21
+	VPRORD       $0x0d, Z11, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z10, Z10
+
+	// Round 33
+	VPBROADCASTD 132(CX), Z18
+	VMOVDQA32    128(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z18, Z18
+	VPADDD       640(AX), Z18, Z18
+	VPSRLD       $0x0a, Z19, Z21
+	VPRORD       $0x11, Z19, Z22
+	VPRORD       $0x13, Z19, Z19
+	VPTERNLOGD   $0x96, Z22, Z19, Z21
+	VPADDD       Z21, Z18, Z18
+	VMOVDQA32    Z18, 64(AX)
+	VPADDD.BCST  388(CX), Z1, Z1
+	VPADDD       Z18, Z1, Z1
+	VMOVDQA32    Z6, Z19
+	VPTERNLOGD   $0xca, Z8, Z7, Z19
+	VPADDD       Z19, Z1, Z1
+	VPRORD       $0x19, Z6, Z19
+	VPRORD       $0x06, Z6, Z21
+	VPRORD       $0x0b, Z6, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z1, Z1
+	VPADDD       Z1, Z5, Z5
+	VMOVDQA32    Z2, Z19
+	VPTERNLOGD   $0xe8, Z4, Z3, Z19
+	VPADDD       Z19, Z1, Z1
+	VPRORD       $0x16, Z2, Z19
+	VPRORD       $0x02, Z2, Z21
+	VPRORD       $0x0d, Z2, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z1, Z1
+	VPBROADCASTD 132(CX), Z19
+	VMOVDQA32    1152(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z19, Z19
+	VPADDD       1664(AX), Z19, Z19
+	VPSRLD       $0x0a, Z20, Z21
+	VPRORD       $0x11, Z20, Z22
+	VPRORD       $0x13, Z20, Z20
+	VPTERNLOGD   $0x96, Z22, Z20, Z21
+	VPADDD       Z21, Z19, Z19
+	VMOVDQA32    Z19, 1088(AX)
+	VPADDD.BCST  388(CX), Z9, Z9
+	VPADDD       Z19, Z9, Z9
+	VMOVDQA32    Z14, Z20
+	VPTERNLOGD   $0xca, Z16, Z15, Z20
+	VPADDD       Z20, Z9, Z9
+	VPRORD       $0x19, Z14, Z20
+	VPRORD       $0x06, Z14, Z21
+	VPRORD       $0x0b, Z14, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z9, Z9
+	VPADDD       Z9, Z13, Z13
+	VMOVDQA32    Z10, Z20
+	VPTERNLOGD   $0xe8, Z12, Z11, Z20
+	VPADDD       Z20, Z9, Z9
+	VPRORD       $0x16, Z10, Z20
+	VPRORD       $0x02, Z10, Z21
+	VPRORD       $0x0d, Z10, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z9, Z9
+
+	// Round 34
+	VPBROADCASTD 136(CX), Z20
+	VPADDD       128(AX), Z20, Z20
+	VPADDD       704(AX), Z20, Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 128(AX)
+	VPADDD.BCST  392(CX), Z8, Z8
+	VPADDD       Z20, Z8, Z8
+	VMOVDQA32    Z5, Z0
+	VPTERNLOGD   $0xca, Z7, Z6, Z0
+	VPADDD       Z0, Z8, Z8
+	VPRORD       $0x19, Z5, Z0
+	VPRORD       $0x06, Z5, Z21
+	VPRORD       $0x0b, Z5, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z8, Z8
+	VPADDD       Z8, Z4, Z4
+	VMOVDQA32    Z1, Z0
+	VPTERNLOGD   $0xe8, Z3, Z2, Z0
+	VPADDD       Z0, Z8, Z8
+	VPRORD       $0x16, Z1, Z0
+	VPRORD       $0x02, Z1, Z21
+	VPRORD       $0x0d, Z1, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z8, Z8
+	VPBROADCASTD 136(CX), Z0
+	VPADDD       1152(AX), Z0, Z0
+	VPADDD       1728(AX), Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, 1152(AX)
+	VPADDD.BCST  392(CX), Z16, Z16
+	VPADDD       Z0, Z16, Z16
+	VMOVDQA32    Z13, Z17
+	VPTERNLOGD   $0xca, Z15, Z14, Z17
+	VPADDD       Z17, Z16, Z16
+	VPRORD       $0x19, Z13, Z17
+	VPRORD       $0x06, Z13, Z21
+	VPRORD       $0x0b, Z13, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z16, Z16
+	VPADDD       Z16, Z12, Z12
+	VMOVDQA32    Z9, Z17
+	VPTERNLOGD   $0xe8, Z11, Z10, Z17
+	VPADDD       Z17, Z16, Z16
+	VPRORD       $0x16, Z9, Z17
+	VPRORD       $0x02, Z9, Z21
+	VPRORD       $0x0d, Z9, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z16, Z16
+
+	// Round 35
+	VPBROADCASTD 140(CX), Z17
+	VMOVDQA32    256(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z17, Z17
+	VPADDD       768(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 192(AX)
+	VPADDD.BCST  396(CX), Z7, Z7
+	VPADDD       Z17, Z7, Z7
+	VMOVDQA32    Z4, Z18
+	VPTERNLOGD   $0xca, Z6, Z5, Z18
+	VPADDD       Z18, Z7, Z7
+	VPRORD       $0x19, Z4, Z18
+	VPRORD       $0x06, Z4, Z21
+	VPRORD       $0x0b, Z4, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z7, Z7
+	VPADDD       Z7, Z3, Z3
+	VMOVDQA32    Z8, Z18
+	VPTERNLOGD   $0xe8, Z2, Z1, Z18
+	VPADDD       Z18, Z7, Z7
+	VPRORD       $0x16, Z8, Z18
+	VPRORD       $0x02, Z8, Z21
+	VPRORD       $0x0d, Z8, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z7, Z7
+	VPBROADCASTD 140(CX), Z18
+	VMOVDQA32    1280(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z18, Z18
+	VPADDD       1792(AX), Z18, Z18
+	VPSRLD       $0x0a, Z19, Z21
+	VPRORD       $0x11, Z19, Z22
+	VPRORD       $0x13, Z19, Z19
+	VPTERNLOGD   $0x96, Z22, Z19, Z21
+	VPADDD       Z21, Z18, Z18
+	VMOVDQA32    Z18, 1216(AX)
+	VPADDD.BCST  396(CX), Z15, Z15
+	VPADDD       Z18, Z15, Z15
+	VMOVDQA32    Z12, Z19
+	VPTERNLOGD   $0xca, Z14, Z13, Z19
+	VPADDD       Z19, Z15, Z15
+	VPRORD       $0x19, Z12, Z19
+	VPRORD       $0x06, Z12, Z21
+	VPRORD       $0x0b, Z12, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z15, Z15
+	VPADDD       Z15, Z11, Z11
+	VMOVDQA32    Z16, Z19
+	VPTERNLOGD   $0xe8, Z10, Z9, Z19
+	VPADDD       Z19, Z15, Z15
+	VPRORD       $0x16, Z16, Z19
+	VPRORD       $0x02, Z16, Z21
+	VPRORD       $0x0d, Z16, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z19
+	VPADDD       Z19, Z15, Z15
+
+	// Round 36
+	VPBROADCASTD 144(CX), Z19
+	VPADDD       256(AX), Z19, Z19
+	VPADDD       832(AX), Z19, Z19
+	VPSRLD       $0x0a, Z20, Z21
+	VPRORD       $0x11, Z20, Z22
+	VPRORD       $0x13, Z20, Z20
+	VPTERNLOGD   $0x96, Z22, Z20, Z21
+	VPADDD       Z21, Z19, Z19
+	VMOVDQA32    Z19, 256(AX)
+	VPADDD.BCST  400(CX), Z6, Z6
+	VPADDD       Z19, Z6, Z6
+	VMOVDQA32    Z3, Z20
+	VPTERNLOGD   $0xca, Z5, Z4, Z20
+	VPADDD       Z20, Z6, Z6
+	VPRORD       $0x19, Z3, Z20
+	VPRORD       $0x06, Z3, Z21
+	VPRORD       $0x0b, Z3, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z6, Z6
+	VPADDD       Z6, Z2, Z2
+	VMOVDQA32    Z7, Z20
+	VPTERNLOGD   $0xe8, Z1, Z8, Z20
+	VPADDD       Z20, Z6, Z6
+	VPRORD       $0x16, Z7, Z20
+	VPRORD       $0x02, Z7, Z21
+	VPRORD       $0x0d, Z7, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z20
+	VPADDD       Z20, Z6, Z6
+	VPBROADCASTD 144(CX), Z20
+	VPADDD       1280(AX), Z20, Z20
+	VPADDD       1856(AX), Z20, Z20
+	VPSRLD       $0x0a, Z0, Z21
+	VPRORD       $0x11, Z0, Z22
+	VPRORD       $0x13, Z0, Z0
+	VPTERNLOGD   $0x96, Z22, Z0, Z21
+	VPADDD       Z21, Z20, Z20
+	VMOVDQA32    Z20, 1280(AX)
+	VPADDD.BCST  400(CX), Z14, Z14
+	VPADDD       Z20, Z14, Z14
+	VMOVDQA32    Z11, Z0
+	VPTERNLOGD   $0xca, Z13, Z12, Z0
+	VPADDD       Z0, Z14, Z14
+	VPRORD       $0x19, Z11, Z0
+	VPRORD       $0x06, Z11, Z21
+	VPRORD       $0x0b, Z11, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z14, Z14
+	VPADDD       Z14, Z10, Z10
+	VMOVDQA32    Z15, Z0
+	VPTERNLOGD   $0xe8, Z9, Z16, Z0
+	VPADDD       Z0, Z14, Z14
+	VPRORD       $0x16, Z15, Z0
+	VPRORD       $0x02, Z15, Z21
+	VPRORD       $0x0d, Z15, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z0
+	VPADDD       Z0, Z14, Z14
+
+	// Round 37
+	VPBROADCASTD 148(CX), Z0
+	VMOVDQA32    384(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z0, Z0
+	VPADDD       896(AX), Z0, Z0
+	VPSRLD       $0x0a, Z17, Z21
+	VPRORD       $0x11, Z17, Z22
+	VPRORD       $0x13, Z17, Z17
+	VPTERNLOGD   $0x96, Z22, Z17, Z21
+	VPADDD       Z21, Z0, Z0
+	VMOVDQA32    Z0, 320(AX)
+	VPADDD.BCST  404(CX), Z5, Z5
+	VPADDD       Z0, Z5, Z5
+	VMOVDQA32    Z2, Z17
+	VPTERNLOGD   $0xca, Z4, Z3, Z17
+	VPADDD       Z17, Z5, Z5
+	VPRORD       $0x19, Z2, Z17
+	VPRORD       $0x06, Z2, Z21
+	VPRORD       $0x0b, Z2, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z5, Z5
+	VPADDD       Z5, Z1, Z1
+	VMOVDQA32    Z6, Z17
+	VPTERNLOGD   $0xe8, Z8, Z7, Z17
+	VPADDD       Z17, Z5, Z5
+	VPRORD       $0x16, Z6, Z17
+	VPRORD       $0x02, Z6, Z21
+	VPRORD       $0x0d, Z6, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z17
+	VPADDD       Z17, Z5, Z5
+	VPBROADCASTD 148(CX), Z17
+	VMOVDQA32    1408(AX), Z21
+	VPSRLD       $0x03, Z21, Z22
+	VPRORD       $0x07, Z21, Z23
+	VPRORD       $0x12, Z21, Z21
+	VPTERNLOGD   $0x96, Z23, Z21, Z22
+	VPADDD       Z22, Z17, Z17
+	VPADDD       1920(AX), Z17, Z17
+	VPSRLD       $0x0a, Z18, Z21
+	VPRORD       $0x11, Z18, Z22
+	VPRORD       $0x13, Z18, Z18
+	VPTERNLOGD   $0x96, Z22, Z18, Z21
+	VPADDD       Z21, Z17, Z17
+	VMOVDQA32    Z17, 1344(AX)
+	VPADDD.BCST  404(CX), Z13, Z13
+	VPADDD       Z17, Z13, Z13
+	VMOVDQA32    Z10, Z18
+	VPTERNLOGD   $0xca, Z12, Z11, Z18
+	VPADDD       Z18, Z13, Z13
+	VPRORD       $0x19, Z10, Z18
+	VPRORD       $0x06, Z10, Z21
+	VPRORD       $0x0b, Z10, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z13, Z13
+	VPADDD       Z13, Z9, Z9
+	VMOVDQA32    Z14, Z18
+	VPTERNLOGD   $0xe8, Z16, Z15, Z18
+	VPADDD       Z18, Z13, Z13
+	VPRORD       $0x16, Z14, Z18
+	VPRORD       $0x02, Z14, Z21
+	VPRORD       $0x0d, Z14, Z22
+	VPTERNLOGD   $0x96, Z21, Z22, Z18
+	VPADDD       Z18, Z13, Z13
+
+	// Round 38
+	VMOVDQA32   448(AX), Z18
+	VPSRLD      $0x03, Z18, Z21
+	VPRORD      $0x07, Z18, Z22
+	VPRORD      $0x12, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z21
+	VPADDD      384(AX), Z21, Z21
+	VPADDD      960(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z18
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z18
+	VPADDD      Z18, Z21, Z21
+	VMOVDQA32   Z21, 384(AX)
+	VPADDD.BCST 408(CX), Z4, Z4
+	VPADDD      Z21, Z4, Z4
+	VMOVDQA32   Z1, Z18
+	VPTERNLOGD  $0xca, Z3, Z2, Z18
+	VPADDD      Z18, Z4, Z4
+	VPRORD      $0x19, Z1, Z18
+	VPRORD      $0x06, Z1, Z19
+	VPRORD      $0x0b, Z1, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z18
+	VPADDD      Z18, Z4, Z4
+	VPADDD      Z4, Z8, Z8
+	VMOVDQA32   Z5, Z18
+	VPTERNLOGD  $0xe8, Z7, Z6, Z18
+	VPADDD      Z18, Z4, Z4
+	VPRORD      $0x16, Z5, Z18
+	VPRORD      $0x02, Z5, Z19
+	VPRORD      $0x0d, Z5, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z18
+	VPADDD      Z18, Z4, Z4
+	VMOVDQA32   1472(AX), Z18
+	VPSRLD      $0x03, Z18, Z19
+	VPRORD      $0x07, Z18, Z22
+	VPRORD      $0x12, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z19
+	VPADDD      1408(AX), Z19, Z19
+	VPADDD      1984(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z18
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z18
+	VPADDD      Z18, Z19, Z19
+	VMOVDQA32   Z19, 1408(AX)
+	VPADDD.BCST 408(CX), Z12, Z12
+	VPADDD      Z19, Z12, Z12
+	VMOVDQA32   Z9, Z18
+	VPTERNLOGD  $0xca, Z11, Z10, Z18
+	VPADDD      Z18, Z12, Z12
+	VPRORD      $0x19, Z9, Z18
+	VPRORD      $0x06, Z9, Z20
+	VPRORD      $0x0b, Z9, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z18
+	VPADDD      Z18, Z12, Z12
+	VPADDD      Z12, Z16, Z16
+	VMOVDQA32   Z13, Z18
+	VPTERNLOGD  $0xe8, Z15, Z14, Z18
+	VPADDD      Z18, Z12, Z12
+	VPRORD      $0x16, Z13, Z18
+	VPRORD      $0x02, Z13, Z20
+	VPRORD      $0x0d, Z13, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z18
+	VPADDD      Z18, Z12, Z12
+
+	// Round 39
+	VMOVDQA32   512(AX), Z18
+	VPSRLD      $0x03, Z18, Z20
+	VPRORD      $0x07, Z18, Z22
+	VPRORD      $0x12, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z20
+	VPADDD      448(AX), Z20, Z20
+	VPADDD      (AX), Z20, Z20
+	VPSRLD      $0x0a, Z0, Z18
+	VPRORD      $0x11, Z0, Z22
+	VPRORD      $0x13, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      Z18, Z20, Z20
+	VMOVDQA32   Z20, 448(AX)
+	VPADDD.BCST 412(CX), Z3, Z3
+	VPADDD      Z20, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xca, Z2, Z1, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x19, Z8, Z0
+	VPRORD      $0x06, Z8, Z18
+	VPRORD      $0x0b, Z8, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD      Z3, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xe8, Z6, Z5, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x16, Z4, Z0
+	VPRORD      $0x02, Z4, Z18
+	VPRORD      $0x0d, Z4, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VMOVDQA32   1536(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      1472(AX), Z18, Z18
+	VPADDD      1024(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 1472(AX)
+	VPADDD.BCST 412(CX), Z11, Z11
+	VPADDD      Z18, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xca, Z10, Z9, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x19, Z16, Z0
+	VPRORD      $0x06, Z16, Z17
+	VPRORD      $0x0b, Z16, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+	VPADDD      Z11, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xe8, Z14, Z13, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x16, Z12, Z0
+	VPRORD      $0x02, Z12, Z17
+	VPRORD      $0x0d, Z12, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+
+	// Round 40
+	VMOVDQA32   576(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      512(AX), Z17, Z17
+	VPADDD      64(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 512(AX)
+	VPADDD.BCST 416(CX), Z2, Z2
+	VPADDD      Z17, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xca, Z1, Z8, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x19, Z7, Z0
+	VPRORD      $0x06, Z7, Z21
+	VPRORD      $0x0b, Z7, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VPADDD      Z2, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xe8, Z5, Z4, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x16, Z3, Z0
+	VPRORD      $0x02, Z3, Z21
+	VPRORD      $0x0d, Z3, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VMOVDQA32   1600(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      1536(AX), Z21, Z21
+	VPADDD      1088(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 1536(AX)
+	VPADDD.BCST 416(CX), Z10, Z10
+	VPADDD      Z21, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xca, Z9, Z16, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x19, Z15, Z0
+	VPRORD      $0x06, Z15, Z19
+	VPRORD      $0x0b, Z15, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+	VPADDD      Z10, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xe8, Z13, Z12, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x16, Z11, Z0
+	VPRORD      $0x02, Z11, Z19
+	VPRORD      $0x0d, Z11, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+
+	// Round 41
+	VMOVDQA32   640(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      576(AX), Z19, Z19
+	VPADDD      128(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 576(AX)
+	VPADDD.BCST 420(CX), Z1, Z1
+	VPADDD      Z19, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xca, Z8, Z7, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x19, Z6, Z0
+	VPRORD      $0x06, Z6, Z20
+	VPRORD      $0x0b, Z6, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VPADDD      Z1, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xe8, Z4, Z3, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x16, Z2, Z0
+	VPRORD      $0x02, Z2, Z20
+	VPRORD      $0x0d, Z2, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VMOVDQA32   1664(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      1600(AX), Z20, Z20
+	VPADDD      1152(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 1600(AX)
+	VPADDD.BCST 420(CX), Z9, Z9
+	VPADDD      Z20, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xca, Z16, Z15, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x19, Z14, Z0
+	VPRORD      $0x06, Z14, Z18
+	VPRORD      $0x0b, Z14, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+	VPADDD      Z9, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xe8, Z12, Z11, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x16, Z10, Z0
+	VPRORD      $0x02, Z10, Z18
+	VPRORD      $0x0d, Z10, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+
+	// Round 42
+	VMOVDQA32   704(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      640(AX), Z18, Z18
+	VPADDD      192(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 640(AX)
+	VPADDD.BCST 424(CX), Z8, Z8
+	VPADDD      Z18, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xca, Z7, Z6, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x19, Z5, Z0
+	VPRORD      $0x06, Z5, Z17
+	VPRORD      $0x0b, Z5, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VPADDD      Z8, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xe8, Z3, Z2, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x16, Z1, Z0
+	VPRORD      $0x02, Z1, Z17
+	VPRORD      $0x0d, Z1, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VMOVDQA32   1728(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      1664(AX), Z17, Z17
+	VPADDD      1216(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 1664(AX)
+	VPADDD.BCST 424(CX), Z16, Z16
+	VPADDD      Z17, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xca, Z15, Z14, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x19, Z13, Z0
+	VPRORD      $0x06, Z13, Z21
+	VPRORD      $0x0b, Z13, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+	VPADDD      Z16, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xe8, Z11, Z10, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x16, Z9, Z0
+	VPRORD      $0x02, Z9, Z21
+	VPRORD      $0x0d, Z9, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+
+	// Round 43
+	VMOVDQA32   768(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      704(AX), Z21, Z21
+	VPADDD      256(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 704(AX)
+	VPADDD.BCST 428(CX), Z7, Z7
+	VPADDD      Z21, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xca, Z6, Z5, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x19, Z4, Z0
+	VPRORD      $0x06, Z4, Z19
+	VPRORD      $0x0b, Z4, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VPADDD      Z7, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xe8, Z2, Z1, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x16, Z8, Z0
+	VPRORD      $0x02, Z8, Z19
+	VPRORD      $0x0d, Z8, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VMOVDQA32   1792(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      1728(AX), Z19, Z19
+	VPADDD      1280(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 1728(AX)
+	VPADDD.BCST 428(CX), Z15, Z15
+	VPADDD      Z19, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xca, Z14, Z13, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x19, Z12, Z0
+	VPRORD      $0x06, Z12, Z20
+	VPRORD      $0x0b, Z12, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+	VPADDD      Z15, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xe8, Z10, Z9, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x16, Z16, Z0
+	VPRORD      $0x02, Z16, Z20
+	VPRORD      $0x0d, Z16, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+
+	// Round 44
+	VMOVDQA32   832(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      768(AX), Z20, Z20
+	VPADDD      320(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 768(AX)
+	VPADDD.BCST 432(CX), Z6, Z6
+	VPADDD      Z20, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xca, Z5, Z4, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x19, Z3, Z0
+	VPRORD      $0x06, Z3, Z18
+	VPRORD      $0x0b, Z3, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VPADDD      Z6, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xe8, Z1, Z8, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x16, Z7, Z0
+	VPRORD      $0x02, Z7, Z18
+	VPRORD      $0x0d, Z7, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VMOVDQA32   1856(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      1792(AX), Z18, Z18
+	VPADDD      1344(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 1792(AX)
+	VPADDD.BCST 432(CX), Z14, Z14
+	VPADDD      Z18, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xca, Z13, Z12, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x19, Z11, Z0
+	VPRORD      $0x06, Z11, Z17
+	VPRORD      $0x0b, Z11, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+	VPADDD      Z14, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xe8, Z9, Z16, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x16, Z15, Z0
+	VPRORD      $0x02, Z15, Z17
+	VPRORD      $0x0d, Z15, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+
+	// Round 45
+	VMOVDQA32   896(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      832(AX), Z17, Z17
+	VPADDD      384(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 832(AX)
+	VPADDD.BCST 436(CX), Z5, Z5
+	VPADDD      Z17, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xca, Z4, Z3, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x19, Z2, Z0
+	VPRORD      $0x06, Z2, Z21
+	VPRORD      $0x0b, Z2, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD      Z5, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xe8, Z8, Z7, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x16, Z6, Z0
+	VPRORD      $0x02, Z6, Z21
+	VPRORD      $0x0d, Z6, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VMOVDQA32   1920(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      1856(AX), Z21, Z21
+	VPADDD      1408(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 1856(AX)
+	VPADDD.BCST 436(CX), Z13, Z13
+	VPADDD      Z21, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xca, Z12, Z11, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x19, Z10, Z0
+	VPRORD      $0x06, Z10, Z19
+	VPRORD      $0x0b, Z10, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+	VPADDD      Z13, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xe8, Z16, Z15, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x16, Z14, Z0
+	VPRORD      $0x02, Z14, Z19
+	VPRORD      $0x0d, Z14, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+
+	// Round 46
+	VMOVDQA32   960(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      896(AX), Z19, Z19
+	VPADDD      448(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 896(AX)
+	VPADDD.BCST 440(CX), Z4, Z4
+	VPADDD      Z19, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xca, Z3, Z2, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x19, Z1, Z0
+	VPRORD      $0x06, Z1, Z20
+	VPRORD      $0x0b, Z1, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z4, Z4
+	VPADDD      Z4, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xe8, Z7, Z6, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x16, Z5, Z0
+	VPRORD      $0x02, Z5, Z20
+	VPRORD      $0x0d, Z5, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z4, Z4
+	VMOVDQA32   1984(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      1920(AX), Z20, Z20
+	VPADDD      1472(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 1920(AX)
+	VPADDD.BCST 440(CX), Z12, Z12
+	VPADDD      Z20, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xca, Z11, Z10, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x19, Z9, Z0
+	VPRORD      $0x06, Z9, Z18
+	VPRORD      $0x0b, Z9, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z12, Z12
+	VPADDD      Z12, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xe8, Z15, Z14, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x16, Z13, Z0
+	VPRORD      $0x02, Z13, Z18
+	VPRORD      $0x0d, Z13, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z12, Z12
+
+	// Round 47
+	VMOVDQA32   (AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      960(AX), Z18, Z18
+	VPADDD      512(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 960(AX)
+	VPADDD.BCST 444(CX), Z3, Z3
+	VPADDD      Z18, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xca, Z2, Z1, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x19, Z8, Z0
+	VPRORD      $0x06, Z8, Z17
+	VPRORD      $0x0b, Z8, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD      Z3, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xe8, Z6, Z5, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x16, Z4, Z0
+	VPRORD      $0x02, Z4, Z17
+	VPRORD      $0x0d, Z4, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VMOVDQA32   1024(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      1984(AX), Z17, Z17
+	VPADDD      1536(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 1984(AX)
+	VPADDD.BCST 444(CX), Z11, Z11
+	VPADDD      Z17, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xca, Z10, Z9, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x19, Z16, Z0
+	VPRORD      $0x06, Z16, Z21
+	VPRORD      $0x0b, Z16, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+	VPADDD      Z11, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xe8, Z14, Z13, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x16, Z12, Z0
+	VPRORD      $0x02, Z12, Z21
+	VPRORD      $0x0d, Z12, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+
+	// Round 48
+	VMOVDQA32   64(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      (AX), Z21, Z21
+	VPADDD      576(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, (AX)
+	VPADDD.BCST 448(CX), Z2, Z2
+	VPADDD      Z21, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xca, Z1, Z8, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x19, Z7, Z0
+	VPRORD      $0x06, Z7, Z19
+	VPRORD      $0x0b, Z7, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VPADDD      Z2, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xe8, Z5, Z4, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x16, Z3, Z0
+	VPRORD      $0x02, Z3, Z19
+	VPRORD      $0x0d, Z3, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VMOVDQA32   1088(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      1024(AX), Z19, Z19
+	VPADDD      1600(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 1024(AX)
+	VPADDD.BCST 448(CX), Z10, Z10
+	VPADDD      Z19, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xca, Z9, Z16, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x19, Z15, Z0
+	VPRORD      $0x06, Z15, Z20
+	VPRORD      $0x0b, Z15, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+	VPADDD      Z10, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xe8, Z13, Z12, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x16, Z11, Z0
+	VPRORD      $0x02, Z11, Z20
+	VPRORD      $0x0d, Z11, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+
+	// Round 49
+	VMOVDQA32   128(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      64(AX), Z20, Z20
+	VPADDD      640(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 64(AX)
+	VPADDD.BCST 452(CX), Z1, Z1
+	VPADDD      Z20, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xca, Z8, Z7, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x19, Z6, Z0
+	VPRORD      $0x06, Z6, Z18
+	VPRORD      $0x0b, Z6, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VPADDD      Z1, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xe8, Z4, Z3, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x16, Z2, Z0
+	VPRORD      $0x02, Z2, Z18
+	VPRORD      $0x0d, Z2, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VMOVDQA32   1152(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      1088(AX), Z18, Z18
+	VPADDD      1664(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 1088(AX)
+	VPADDD.BCST 452(CX), Z9, Z9
+	VPADDD      Z18, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xca, Z16, Z15, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x19, Z14, Z0
+	VPRORD      $0x06, Z14, Z17
+	VPRORD      $0x0b, Z14, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+	VPADDD      Z9, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xe8, Z12, Z11, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x16, Z10, Z0
+	VPRORD      $0x02, Z10, Z17
+	VPRORD      $0x0d, Z10, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+
+	// Round 50
+	VMOVDQA32   192(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      128(AX), Z17, Z17
+	VPADDD      704(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 128(AX)
+	VPADDD.BCST 456(CX), Z8, Z8
+	VPADDD      Z17, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xca, Z7, Z6, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x19, Z5, Z0
+	VPRORD      $0x06, Z5, Z21
+	VPRORD      $0x0b, Z5, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VPADDD      Z8, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xe8, Z3, Z2, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x16, Z1, Z0
+	VPRORD      $0x02, Z1, Z21
+	VPRORD      $0x0d, Z1, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VMOVDQA32   1216(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      1152(AX), Z21, Z21
+	VPADDD      1728(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 1152(AX)
+	VPADDD.BCST 456(CX), Z16, Z16
+	VPADDD      Z21, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xca, Z15, Z14, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x19, Z13, Z0
+	VPRORD      $0x06, Z13, Z19
+	VPRORD      $0x0b, Z13, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+	VPADDD      Z16, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xe8, Z11, Z10, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x16, Z9, Z0
+	VPRORD      $0x02, Z9, Z19
+	VPRORD      $0x0d, Z9, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+
+	// Round 51
+	VMOVDQA32   256(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      192(AX), Z19, Z19
+	VPADDD      768(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 192(AX)
+	VPADDD.BCST 460(CX), Z7, Z7
+	VPADDD      Z19, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xca, Z6, Z5, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x19, Z4, Z0
+	VPRORD      $0x06, Z4, Z20
+	VPRORD      $0x0b, Z4, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VPADDD      Z7, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xe8, Z2, Z1, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x16, Z8, Z0
+	VPRORD      $0x02, Z8, Z20
+	VPRORD      $0x0d, Z8, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VMOVDQA32   1280(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      1216(AX), Z20, Z20
+	VPADDD      1792(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 1216(AX)
+	VPADDD.BCST 460(CX), Z15, Z15
+	VPADDD      Z20, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xca, Z14, Z13, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x19, Z12, Z0
+	VPRORD      $0x06, Z12, Z18
+	VPRORD      $0x0b, Z12, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+	VPADDD      Z15, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xe8, Z10, Z9, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x16, Z16, Z0
+	VPRORD      $0x02, Z16, Z18
+	VPRORD      $0x0d, Z16, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+
+	// Round 52
+	VMOVDQA32   320(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      256(AX), Z18, Z18
+	VPADDD      832(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 256(AX)
+	VPADDD.BCST 464(CX), Z6, Z6
+	VPADDD      Z18, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xca, Z5, Z4, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x19, Z3, Z0
+	VPRORD      $0x06, Z3, Z17
+	VPRORD      $0x0b, Z3, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VPADDD      Z6, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xe8, Z1, Z8, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x16, Z7, Z0
+	VPRORD      $0x02, Z7, Z17
+	VPRORD      $0x0d, Z7, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VMOVDQA32   1344(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      1280(AX), Z17, Z17
+	VPADDD      1856(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 1280(AX)
+	VPADDD.BCST 464(CX), Z14, Z14
+	VPADDD      Z17, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xca, Z13, Z12, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x19, Z11, Z0
+	VPRORD      $0x06, Z11, Z21
+	VPRORD      $0x0b, Z11, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+	VPADDD      Z14, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xe8, Z9, Z16, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x16, Z15, Z0
+	VPRORD      $0x02, Z15, Z21
+	VPRORD      $0x0d, Z15, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+
+	// Round 53
+	VMOVDQA32   384(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      320(AX), Z21, Z21
+	VPADDD      896(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 320(AX)
+	VPADDD.BCST 468(CX), Z5, Z5
+	VPADDD      Z21, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xca, Z4, Z3, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x19, Z2, Z0
+	VPRORD      $0x06, Z2, Z19
+	VPRORD      $0x0b, Z2, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD      Z5, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xe8, Z8, Z7, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x16, Z6, Z0
+	VPRORD      $0x02, Z6, Z19
+	VPRORD      $0x0d, Z6, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VMOVDQA32   1408(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      1344(AX), Z19, Z19
+	VPADDD      1920(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 1344(AX)
+	VPADDD.BCST 468(CX), Z13, Z13
+	VPADDD      Z19, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xca, Z12, Z11, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x19, Z10, Z0
+	VPRORD      $0x06, Z10, Z20
+	VPRORD      $0x0b, Z10, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+	VPADDD      Z13, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xe8, Z16, Z15, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x16, Z14, Z0
+	VPRORD      $0x02, Z14, Z20
+	VPRORD      $0x0d, Z14, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+
+	// Round 54
+	VMOVDQA32   448(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      384(AX), Z20, Z20
+	VPADDD      960(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 384(AX)
+	VPADDD.BCST 472(CX), Z4, Z4
+	VPADDD      Z20, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xca, Z3, Z2, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x19, Z1, Z0
+	VPRORD      $0x06, Z1, Z18
+	VPRORD      $0x0b, Z1, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z4, Z4
+	VPADDD      Z4, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xe8, Z7, Z6, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x16, Z5, Z0
+	VPRORD      $0x02, Z5, Z18
+	VPRORD      $0x0d, Z5, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z4, Z4
+	VMOVDQA32   1472(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      1408(AX), Z18, Z18
+	VPADDD      1984(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VMOVDQA32   Z18, 1408(AX)
+	VPADDD.BCST 472(CX), Z12, Z12
+	VPADDD      Z18, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xca, Z11, Z10, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x19, Z9, Z0
+	VPRORD      $0x06, Z9, Z17
+	VPRORD      $0x0b, Z9, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z12, Z12
+	VPADDD      Z12, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xe8, Z15, Z14, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x16, Z13, Z0
+	VPRORD      $0x02, Z13, Z17
+	VPRORD      $0x0d, Z13, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z12, Z12
+
+	// Round 55
+	VMOVDQA32   512(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      448(AX), Z17, Z17
+	VPADDD      (AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VMOVDQA32   Z17, 448(AX)
+	VPADDD.BCST 476(CX), Z3, Z3
+	VPADDD      Z17, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xca, Z2, Z1, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x19, Z8, Z0
+	VPRORD      $0x06, Z8, Z21
+	VPRORD      $0x0b, Z8, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD      Z3, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xe8, Z6, Z5, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x16, Z4, Z0
+	VPRORD      $0x02, Z4, Z21
+	VPRORD      $0x0d, Z4, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z3, Z3
+	VMOVDQA32   1536(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      1472(AX), Z21, Z21
+	VPADDD      1024(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VMOVDQA32   Z21, 1472(AX)
+	VPADDD.BCST 476(CX), Z11, Z11
+	VPADDD      Z21, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xca, Z10, Z9, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x19, Z16, Z0
+	VPRORD      $0x06, Z16, Z19
+	VPRORD      $0x0b, Z16, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+	VPADDD      Z11, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xe8, Z14, Z13, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x16, Z12, Z0
+	VPRORD      $0x02, Z12, Z19
+	VPRORD      $0x0d, Z12, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z11, Z11
+
+	// Round 56
+	VMOVDQA32   576(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      512(AX), Z19, Z19
+	VPADDD      64(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VMOVDQA32   Z19, 512(AX)
+	VPADDD.BCST 480(CX), Z2, Z2
+	VPADDD      Z19, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xca, Z1, Z8, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x19, Z7, Z0
+	VPRORD      $0x06, Z7, Z20
+	VPRORD      $0x0b, Z7, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VPADDD      Z2, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xe8, Z5, Z4, Z0
+	VPADDD      Z0, Z2, Z2
+	VPRORD      $0x16, Z3, Z0
+	VPRORD      $0x02, Z3, Z20
+	VPRORD      $0x0d, Z3, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z2, Z2
+	VMOVDQA32   1600(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      1536(AX), Z20, Z20
+	VPADDD      1088(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VMOVDQA32   Z20, 1536(AX)
+	VPADDD.BCST 480(CX), Z10, Z10
+	VPADDD      Z20, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xca, Z9, Z16, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x19, Z15, Z0
+	VPRORD      $0x06, Z15, Z18
+	VPRORD      $0x0b, Z15, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+	VPADDD      Z10, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xe8, Z13, Z12, Z0
+	VPADDD      Z0, Z10, Z10
+	VPRORD      $0x16, Z11, Z0
+	VPRORD      $0x02, Z11, Z18
+	VPRORD      $0x0d, Z11, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z10, Z10
+
+	// Round 57
+	VMOVDQA32   640(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      576(AX), Z18, Z18
+	VPADDD      128(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VPADDD.BCST 484(CX), Z1, Z1
+	VPADDD      Z18, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xca, Z8, Z7, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x19, Z6, Z0
+	VPRORD      $0x06, Z6, Z17
+	VPRORD      $0x0b, Z6, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VPADDD      Z1, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xe8, Z4, Z3, Z0
+	VPADDD      Z0, Z1, Z1
+	VPRORD      $0x16, Z2, Z0
+	VPRORD      $0x02, Z2, Z17
+	VPRORD      $0x0d, Z2, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z1, Z1
+	VMOVDQA32   1664(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      1600(AX), Z17, Z17
+	VPADDD      1152(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VPADDD.BCST 484(CX), Z9, Z9
+	VPADDD      Z17, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xca, Z16, Z15, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x19, Z14, Z0
+	VPRORD      $0x06, Z14, Z21
+	VPRORD      $0x0b, Z14, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+	VPADDD      Z9, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xe8, Z12, Z11, Z0
+	VPADDD      Z0, Z9, Z9
+	VPRORD      $0x16, Z10, Z0
+	VPRORD      $0x02, Z10, Z21
+	VPRORD      $0x0d, Z10, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z9, Z9
+
+	// Round 58
+	VMOVDQA32   704(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      640(AX), Z21, Z21
+	VPADDD      192(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VPADDD.BCST 488(CX), Z8, Z8
+	VPADDD      Z21, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xca, Z7, Z6, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x19, Z5, Z0
+	VPRORD      $0x06, Z5, Z19
+	VPRORD      $0x0b, Z5, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VPADDD      Z8, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xe8, Z3, Z2, Z0
+	VPADDD      Z0, Z8, Z8
+	VPRORD      $0x16, Z1, Z0
+	VPRORD      $0x02, Z1, Z19
+	VPRORD      $0x0d, Z1, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z8, Z8
+	VMOVDQA32   1728(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      1664(AX), Z19, Z19
+	VPADDD      1216(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VPADDD.BCST 488(CX), Z16, Z16
+	VPADDD      Z19, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xca, Z15, Z14, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x19, Z13, Z0
+	VPRORD      $0x06, Z13, Z20
+	VPRORD      $0x0b, Z13, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+	VPADDD      Z16, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xe8, Z11, Z10, Z0
+	VPADDD      Z0, Z16, Z16
+	VPRORD      $0x16, Z9, Z0
+	VPRORD      $0x02, Z9, Z20
+	VPRORD      $0x0d, Z9, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z16, Z16
+
+	// Round 59
+	VMOVDQA32   768(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      704(AX), Z20, Z20
+	VPADDD      256(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VPADDD.BCST 492(CX), Z7, Z7
+	VPADDD      Z20, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xca, Z6, Z5, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x19, Z4, Z0
+	VPRORD      $0x06, Z4, Z18
+	VPRORD      $0x0b, Z4, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VPADDD      Z7, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xe8, Z2, Z1, Z0
+	VPADDD      Z0, Z7, Z7
+	VPRORD      $0x16, Z8, Z0
+	VPRORD      $0x02, Z8, Z18
+	VPRORD      $0x0d, Z8, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z7, Z7
+	VMOVDQA32   1792(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      1728(AX), Z18, Z18
+	VPADDD      1280(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VPADDD.BCST 492(CX), Z15, Z15
+	VPADDD      Z18, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xca, Z14, Z13, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x19, Z12, Z0
+	VPRORD      $0x06, Z12, Z17
+	VPRORD      $0x0b, Z12, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+	VPADDD      Z15, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xe8, Z10, Z9, Z0
+	VPADDD      Z0, Z15, Z15
+	VPRORD      $0x16, Z16, Z0
+	VPRORD      $0x02, Z16, Z17
+	VPRORD      $0x0d, Z16, Z22
+	VPTERNLOGD  $0x96, Z17, Z22, Z0
+	VPADDD      Z0, Z15, Z15
+
+	// Round 60
+	VMOVDQA32   832(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z17
+	VPADDD      768(AX), Z17, Z17
+	VPADDD      320(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z22
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z22, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VPADDD.BCST 496(CX), Z6, Z6
+	VPADDD      Z17, Z6, Z6
+	VMOVDQA32   Z3, Z0
+	VPTERNLOGD  $0xca, Z5, Z4, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x19, Z3, Z0
+	VPRORD      $0x06, Z3, Z21
+	VPRORD      $0x0b, Z3, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VPADDD      Z6, Z2, Z2
+	VMOVDQA32   Z7, Z0
+	VPTERNLOGD  $0xe8, Z1, Z8, Z0
+	VPADDD      Z0, Z6, Z6
+	VPRORD      $0x16, Z7, Z0
+	VPRORD      $0x02, Z7, Z21
+	VPRORD      $0x0d, Z7, Z22
+	VPTERNLOGD  $0x96, Z21, Z22, Z0
+	VPADDD      Z0, Z6, Z6
+	VMOVDQA32   1856(AX), Z0
+	VPSRLD      $0x03, Z0, Z21
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z21
+	VPADDD      1792(AX), Z21, Z21
+	VPADDD      1344(AX), Z21, Z21
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z22
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z22, Z19, Z0
+	VPADDD      Z0, Z21, Z21
+	VPADDD.BCST 496(CX), Z14, Z14
+	VPADDD      Z21, Z14, Z14
+	VMOVDQA32   Z11, Z0
+	VPTERNLOGD  $0xca, Z13, Z12, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x19, Z11, Z0
+	VPRORD      $0x06, Z11, Z19
+	VPRORD      $0x0b, Z11, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+	VPADDD      Z14, Z10, Z10
+	VMOVDQA32   Z15, Z0
+	VPTERNLOGD  $0xe8, Z9, Z16, Z0
+	VPADDD      Z0, Z14, Z14
+	VPRORD      $0x16, Z15, Z0
+	VPRORD      $0x02, Z15, Z19
+	VPRORD      $0x0d, Z15, Z22
+	VPTERNLOGD  $0x96, Z19, Z22, Z0
+	VPADDD      Z0, Z14, Z14
+
+	// Round 61
+	VMOVDQA32   896(AX), Z0
+	VPSRLD      $0x03, Z0, Z19
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z19
+	VPADDD      832(AX), Z19, Z19
+	VPADDD      384(AX), Z19, Z19
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z22
+	VPRORD      $0x13, Z20, Z20
+	VPTERNLOGD  $0x96, Z22, Z20, Z0
+	VPADDD      Z0, Z19, Z19
+	VPADDD.BCST 500(CX), Z5, Z5
+	VPADDD      Z19, Z5, Z5
+	VMOVDQA32   Z2, Z0
+	VPTERNLOGD  $0xca, Z4, Z3, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x19, Z2, Z0
+	VPRORD      $0x06, Z2, Z20
+	VPRORD      $0x0b, Z2, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VPADDD      Z5, Z1, Z1
+	VMOVDQA32   Z6, Z0
+	VPTERNLOGD  $0xe8, Z8, Z7, Z0
+	VPADDD      Z0, Z5, Z5
+	VPRORD      $0x16, Z6, Z0
+	VPRORD      $0x02, Z6, Z20
+	VPRORD      $0x0d, Z6, Z22
+	VPTERNLOGD  $0x96, Z20, Z22, Z0
+	VPADDD      Z0, Z5, Z5
+	VMOVDQA32   1920(AX), Z0
+	VPSRLD      $0x03, Z0, Z20
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z20
+	VPADDD      1856(AX), Z20, Z20
+	VPADDD      1408(AX), Z20, Z20
+	VPSRLD      $0x0a, Z18, Z0
+	VPRORD      $0x11, Z18, Z22
+	VPRORD      $0x13, Z18, Z18
+	VPTERNLOGD  $0x96, Z22, Z18, Z0
+	VPADDD      Z0, Z20, Z20
+	VPADDD.BCST 500(CX), Z13, Z13
+	VPADDD      Z20, Z13, Z13
+	VMOVDQA32   Z10, Z0
+	VPTERNLOGD  $0xca, Z12, Z11, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x19, Z10, Z0
+	VPRORD      $0x06, Z10, Z18
+	VPRORD      $0x0b, Z10, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+	VPADDD      Z13, Z9, Z9
+	VMOVDQA32   Z14, Z0
+	VPTERNLOGD  $0xe8, Z16, Z15, Z0
+	VPADDD      Z0, Z13, Z13
+	VPRORD      $0x16, Z14, Z0
+	VPRORD      $0x02, Z14, Z18
+	VPRORD      $0x0d, Z14, Z22
+	VPTERNLOGD  $0x96, Z18, Z22, Z0
+	VPADDD      Z0, Z13, Z13
+
+	// Round 62
+	VMOVDQA32   960(AX), Z0
+	VPSRLD      $0x03, Z0, Z18
+	VPRORD      $0x07, Z0, Z22
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z22, Z0, Z18
+	VPADDD      896(AX), Z18, Z18
+	VPADDD      448(AX), Z18, Z18
+	VPSRLD      $0x0a, Z17, Z0
+	VPRORD      $0x11, Z17, Z22
+	VPRORD      $0x13, Z17, Z17
+	VPTERNLOGD  $0x96, Z22, Z17, Z0
+	VPADDD      Z0, Z18, Z18
+	VPADDD.BCST 504(CX), Z4, Z4
+	VPADDD      Z18, Z4, Z4
+	VMOVDQA32   Z1, Z0
+	VPTERNLOGD  $0xca, Z3, Z2, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x19, Z1, Z0
+	VPRORD      $0x06, Z1, Z17
+	VPRORD      $0x0b, Z1, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z4, Z4
+	VPADDD      Z4, Z8, Z8
+	VMOVDQA32   Z5, Z0
+	VPTERNLOGD  $0xe8, Z7, Z6, Z0
+	VPADDD      Z0, Z4, Z4
+	VPRORD      $0x16, Z5, Z0
+	VPRORD      $0x02, Z5, Z17
+	VPRORD      $0x0d, Z5, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z4, Z4
+	VMOVDQA32   1984(AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z18
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z18, Z0, Z17
+	VPADDD      1920(AX), Z17, Z17
+	VPADDD      1472(AX), Z17, Z17
+	VPSRLD      $0x0a, Z21, Z0
+	VPRORD      $0x11, Z21, Z18
+	VPRORD      $0x13, Z21, Z21
+	VPTERNLOGD  $0x96, Z18, Z21, Z0
+	VPADDD      Z0, Z17, Z17
+	VPADDD.BCST 504(CX), Z12, Z12
+	VPADDD      Z17, Z12, Z12
+	VMOVDQA32   Z9, Z0
+	VPTERNLOGD  $0xca, Z11, Z10, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x19, Z9, Z0
+	VPRORD      $0x06, Z9, Z17
+	VPRORD      $0x0b, Z9, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z12, Z12
+	VPADDD      Z12, Z16, Z16
+	VMOVDQA32   Z13, Z0
+	VPTERNLOGD  $0xe8, Z15, Z14, Z0
+	VPADDD      Z0, Z12, Z12
+	VPRORD      $0x16, Z13, Z0
+	VPRORD      $0x02, Z13, Z17
+	VPRORD      $0x0d, Z13, Z18
+	VPTERNLOGD  $0x96, Z17, Z18, Z0
+	VPADDD      Z0, Z12, Z12
+
+	// Round 63
+	VMOVDQA32   (AX), Z0
+	VPSRLD      $0x03, Z0, Z17
+	VPRORD      $0x07, Z0, Z18
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z18, Z0, Z17
+	VPADDD      960(AX), Z17, Z17
+	VPADDD      512(AX), Z17, Z17
+	VPSRLD      $0x0a, Z19, Z0
+	VPRORD      $0x11, Z19, Z18
+	VPRORD      $0x13, Z19, Z19
+	VPTERNLOGD  $0x96, Z18, Z19, Z0
+	VPADDD      Z0, Z17, Z17
+	VPADDD.BCST 508(CX), Z3, Z3
+	VPADDD      Z17, Z3, Z3
+	VMOVDQA32   Z8, Z0
+	VPTERNLOGD  $0xca, Z2, Z1, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x19, Z8, Z0
+	VPRORD      $0x06, Z8, Z1
+	VPRORD      $0x0b, Z8, Z2
+	VPTERNLOGD  $0x96, Z1, Z2, Z0
+	VPADDD      Z0, Z3, Z3
+	VPADDD      Z3, Z7, Z7
+	VMOVDQA32   Z4, Z0
+	VPTERNLOGD  $0xe8, Z6, Z5, Z0
+	VPADDD      Z0, Z3, Z3
+	VPRORD      $0x16, Z4, Z0
+	VPRORD      $0x02, Z4, Z1
+	VPRORD      $0x0d, Z4, Z2
+	VPTERNLOGD  $0x96, Z1, Z2, Z0
+	VPADDD      Z0, Z3, Z3
+	VMOVDQA32   1024(AX), Z0
+	VPSRLD      $0x03, Z0, Z1
+	VPRORD      $0x07, Z0, Z2
+	VPRORD      $0x12, Z0, Z0
+	VPTERNLOGD  $0x96, Z2, Z0, Z1
+	VPADDD      1984(AX), Z1, Z1
+	VPADDD      1536(AX), Z1, Z1
+	VPSRLD      $0x0a, Z20, Z0
+	VPRORD      $0x11, Z20, Z2
+	VPRORD      $0x13, Z20, Z4
+	VPTERNLOGD  $0x96, Z2, Z4, Z0
+	VPADDD      Z0, Z1, Z1
+	VPADDD.BCST 508(CX), Z11, Z11
+	VPADDD      Z1, Z11, Z11
+	VMOVDQA32   Z16, Z0
+	VPTERNLOGD  $0xca, Z10, Z9, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x19, Z16, Z0
+	VPRORD      $0x06, Z16, Z1
+	VPRORD      $0x0b, Z16, Z2
+	VPTERNLOGD  $0x96, Z1, Z2, Z0
+	VPADDD      Z0, Z11, Z11
+	VPADDD      Z11, Z15, Z15
+	VMOVDQA32   Z12, Z0
+	VPTERNLOGD  $0xe8, Z14, Z13, Z0
+	VPADDD      Z0, Z11, Z11
+	VPRORD      $0x16, Z12, Z0
+	VPRORD      $0x02, Z12, Z1
+	VPRORD      $0x0d, Z12, Z2
+	VPTERNLOGD  $0x96, Z1, Z2, Z0
+	VPADDD      Z0, Z11, Z11
+
+	// The hash's first word: is it small enough?
+	VPADDD.BCST  544(CX), Z3, Z3
+	VPBROADCASTD BX, Z0
+	VPCMPUD      $0x02, Z0, Z3, K1
+	KMOVW        K1, R8
+	VPADDD.BCST  544(CX), Z11, Z11
+	VPBROADCASTD BX, Z0
+	VPCMPUD      $0x02, Z0, Z11, K1
+	KMOVW        K1, R9
+	SHLL         $0x10, R9
+	ORL          R9, R8
+	TESTL        R8, R8
+	JNZ          found
+	ADDL         $0x20, DX
+	ADDQ         $0x20, DI
+	DECQ         SI
+	JNZ          group
+	JMP          none
+
+found:
+	BSFL R8, R8
+	ADDQ R8, DI
+
+none:
+	MOVQ DI, tried+32(FP)
 	VZEROUPPER
 	RET

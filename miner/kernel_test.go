@@ -1,0 +1,39 @@
+package miner
+
+import (
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"testing"
+)
+
+// The hit is in each lane of two groups, and the low word of the nonce wraps before, at and after it.
+func TestKernelFindsAHitInEachLane(t *testing.T) {
+	eachKernel(t, func(t *testing.T, k *kernel) {
+		r := rand.New(rand.NewPCG(5, 6))
+		count := 2 * k.width
+		for _, first := range []uint64{12345, 7<<32 - 1, 7<<32 - k.width/2, 7<<32 - k.width, 7<<32 - count + 1} {
+			hit := map[uint64]bool{}
+			for uint64(len(hit)) < count {
+				seal := randomSeal(r)
+				want, target := best(seal, first, count)
+				if got, found := k.search(&seal, first, count, &target); !found || got != want {
+					t.Fatalf("seal %s from %d: want %d, got %d, %t", seal, first, want, got, found)
+				}
+				hit[want] = true
+			}
+		}
+	})
+}
+
+// A machine with AVX-512 would run such a kernel, and an older one would crash.
+func TestAVX2KernelUsesOnlyItsOwnRegisters(t *testing.T) {
+	source, err := os.ReadFile("kernel_amd64.s")
+	text := regexp.MustCompile(`(?s)TEXT ·scanAVX2.*?\bRET\b`).Find(source)
+	if text == nil {
+		t.Fatalf("the kernel is missing: %v", err)
+	}
+	if register := regexp.MustCompile(`\b([XY](1[6-9]|[23]\d)|[ZK]\d+)\b`).Find(text); register != nil {
+		t.Errorf("it uses %s", register)
+	}
+}
