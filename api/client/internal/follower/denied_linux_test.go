@@ -1,6 +1,7 @@
 package follower
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -17,9 +18,9 @@ func TestEachClosedDirectoryIsNamedOnce(t *testing.T) {
 	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
 		t.Fatal(err)
 	}
-	root := t.TempDir()
+	root := resolveDir(t.TempDir())
 	in := func(path string) string { return filepath.Join(root, path) }
-	if err := os.MkdirAll(in("data/log"), 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(in("data/log"), 0o700), os.Symlink("data/log", in("link"))); err != nil {
 		t.Fatal(err)
 	}
 	for name, row := range map[string]struct {
@@ -30,6 +31,8 @@ func TestEachClosedDirectoryIsNamedOnce(t *testing.T) {
 	}{
 		"a parent":                    {naming{pattern: in("data/log/a-*.log")}, "data", 0, 2},
 		"a parent that needs no list": {naming{pattern: in("data/log/a-*.log")}, "data", 0o100, 0},
+		"a linked directory":          {naming{pattern: in("link/a-*.log")}, "data", 0, 2},
+		"a linked match":              {naming{pattern: in("li*")}, "data", 0, 2},
 		"no list":                     {naming{pattern: in("data/log/a-*.log")}, "data/log", 0o100, 2},
 		"no entry":                    {naming{pattern: in("data/log/a-*.log")}, "data/log", 0o400, 2},
 		"a dated directory":           {naming{pattern: in("data/*/a.log")}, "data/log", 0, 2},

@@ -105,7 +105,14 @@ func (c *catalog) warnOfTruncation(path string) {
 // noteTruncation warns if the present log was copied and truncated while the follower was stopped. was is the stamp that its
 // file had, and now the one that has its text. A compressed copy proves nothing, because a new file may reuse the inode.
 func (c *catalog) noteTruncation(was stamp, now *batchfile.Source) {
-	if now.Format == "" && stampOf(c.files.live).sameInode(was) && !stampOf(now.Info).sameInode(was) {
-		c.warnOfTruncation(c.logFile)
+	if now.Format != "" || stampOf(now.Info).sameInode(was) {
+		return
+	}
+	running := []listed{{c.files.live, c.logFile}}
+	if c.followsPattern() {
+		running = c.files.rotated
+	}
+	if i := slices.IndexFunc(running, func(f listed) bool { return f.stamp().sameInode(was) }); i >= 0 {
+		c.warnOfTruncation(running[i].path)
 	}
 }

@@ -125,6 +125,9 @@ func withoutCopies(files []listed) (kept []listed) {
 		if inode := f.stamp().Inode; inode == 0 || !os.SameFile(seen[inode].FileInfo, f.FileInfo) {
 			kept = append(kept, f)
 			seen[inode] = f
+		} else if logname.Parse(f.path).HasDate() && !logname.Parse(seen[inode].path).HasDate() { // That is a link such as current.log.
+			kept[slices.IndexFunc(kept, func(k listed) bool { return k.path == seen[inode].path })] = f
+			seen[inode] = f
 		}
 	}
 	return kept

@@ -2,6 +2,7 @@ package follower
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ type match struct {
 	modified time.Time
 	length   int64  // of its text
 	copyOf   string // the path of another match that begins with that text, or ""
+
+	replacesLog bool // a recorded log had its path
 }
 
 func matchOf(f listed) match { return match{path: f.path, modified: f.ModTime(), length: f.Size()} }
@@ -45,7 +48,9 @@ type presentLog struct {
 // next log unless it was last modified before the present one was begun.
 func classify(f match, present presentLog) matchKind {
 	name := logname.Parse(f.path)
-	hasDate := logname.Parse(present.path).HasDate()
+	own := logname.Parse(present.path)
+	hasDate := own.HasDate()
+	hasEarlierDay := own.Dated && name.Dated && own.IsDatedAfter(name) && !name.IsDatedAfter(own)
 	namesDecide := hasDate && !present.isGone
 	switch {
 	case hasDate && !name.HasDate() && !present.couldRotateTo(f.path):
@@ -54,8 +59,8 @@ func classify(f match, present presentLog) matchKind {
 		return stray
 	case namesDecide && present.precedes(present.path, f.path):
 		return nextLog
-	case namesDecide && present.precedes(f.path, present.path):
-		if f.modified.After(present.modified) && name.IsDatedOn(f.modified) {
+	case namesDecide && (hasEarlierDay || present.precedes(f.path, present.path)):
+		if f.modified.After(present.modified) && name.IsDatedOn(f.modified) && !f.replacesLog {
 			return nextLog
 		}
 		return olderLog
@@ -65,28 +70,49 @@ func classify(f match, present presentLog) matchKind {
 	return nextLog
 }
 
-// couldRotateTo reports whether the log's program could have chosen a name. That is the plain name, one that differs from
-// the present name in its numbers, or one of the same length with digits, because a random part may or may not look like a date.
-func (p presentLog) couldRotateTo(path string) bool {
-	own, name := logname.Parse(p.path), logname.Parse(path)
-	ownBase, base := filepath.Base(logname.Uncompressed(p.path)), filepath.Base(logname.Uncompressed(path))
-	isPlain := base == own.Family || slices.Contains(p.plainPaths, path)
-	mayBeRandom := len(base) == len(ownBase) && strings.ContainsAny(base, "0123456789")
-	return isPlain || base != ownBase && (name.Kind == own.Kind || mayBeRandom)
+// liveWord matches what some programs put into the plain name in place of the date.
+var liveWord = regexp.MustCompile(`[._-]?(current|latest|active)`)
+
+// wholeDate matches a date that is too long to be a coincidence.
+var wholeDate = regexp.MustCompile(`20\d\d[._-]?(0[1-9]|1[0-2])[._-]?[0-3]\d`)
+
+func baseOf(path string) string { return filepath.Base(logname.Uncompressed(path)) }
+
+// isPlain reports whether a path is one under which the program may write before it gives the file a date.
+func (p presentLog) isPlain(path string) bool {
+	own := logname.Parse(p.path)
+	if slices.Contains(p.plainPaths, path) {
+		return true
+	}
+	if baseOf(path) == baseOf(p.path) { // Only the directory has a date.
+		return strings.HasPrefix(own.Dir, logname.Parse(path).Dir+"/")
+	}
+	return slices.Contains([]string{baseOf(path), liveWord.ReplaceAllString(baseOf(path), "")}, own.Family)
 }
 
-// isCopy tells a copy from a new log that repeats a text by chance. A new day may have an earlier day's text, and any new
-// file of the log may begin with the same short heading.
+// couldRotateTo reports whether the log's program could have chosen a name. That is the plain name, or one that differs from the
+// present name in its numbers. A partial date that is not the day of its file may be a random part, and then a similar name counts too.
+func (p presentLog) couldRotateTo(path string) bool {
+	own, name := logname.Parse(p.path), logname.Parse(path)
+	isAsLong := len(baseOf(path)) == len(baseOf(p.path))
+	hasDigit := strings.ContainsAny(baseOf(path), "0123456789")
+	isSimilar := isAsLong && hasDigit || !own.Dated && (isAsLong || hasDigit)
+	mayBeRandom := isSimilar && !own.IsDatedOn(p.modified) && !wholeDate.MatchString(baseOf(p.path))
+	return p.isPlain(path) || baseOf(path) != baseOf(p.path) && (name.Kind == own.Kind || mayBeRandom)
+}
+
+// isCopy tells a copy from a new log that repeats a text by chance.
 func (p presentLog) isCopy(f match) bool {
-	if f.copyOf == "" || f.length == 0 {
+	name := logname.Parse(f.path)
+	switch base, original := baseOf(f.path), baseOf(f.copyOf); {
+	case f.copyOf == "" || f.length == 0:
+		return false
+	case p.isPlain(f.path): // It may have only its heading so far.
+		return f.length >= markBytes
+	case name.HasDate() && base != original && len(base) == len(original): // It has another time or random part.
 		return false
 	}
-	name := logname.Parse(f.path)
-	isNewDay := name.IsDatedAfter(logname.Parse(f.copyOf))
-	if p.couldRotateTo(f.path) {
-		return !isNewDay && f.length >= markBytes
-	}
-	return !isNewDay || !name.IsDatedAfter(logname.Parse(p.path))
+	return !name.IsDatedAfter(logname.Parse(f.copyOf)) || !name.IsDatedAfter(logname.Parse(p.path))
 }
 
 // asPresent describes a file for classify while no log is being recorded yet.

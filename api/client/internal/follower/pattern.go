@@ -3,6 +3,7 @@ package follower
 // Some programs begin a file with a new name at each rotation, and have no fixed name for the current
 // one. Their log is given as a pattern. The follower treats all matches as rotated files, which it knows
 // by their content and records in their order, and it stays with the last one until a later one has text.
+// A link to the latest name would miss the names of weekdays, and would move back when the newest file is deleted.
 
 import (
 	"fmt"
@@ -52,7 +53,11 @@ func newest(matches []listed, plainPaths []string) string {
 			last = i
 		}
 	}
-	if last < 0 || slices.ContainsFunc(files[last+1:], func(later listed) bool { return isNamedOlder(files[last].path, later.path, "") }) {
+	supersedes := func(later listed) bool {
+		hasWrongDate := isDatedAhead(later) && !isDatedAhead(files[last])
+		return isNamedOlder(files[last].path, later.path, "") && !hasWrongDate
+	}
+	if last < 0 || slices.ContainsFunc(files[last+1:], supersedes) {
 		return ""
 	}
 	return files[last].path

@@ -67,6 +67,24 @@ func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
 		logtest.Pass(time.Minute)
 		d.want(heading+" a | "+heading+" b", "first rotated", "is a copy of a log")
 	})
+	withDatedLog(t, "a link to the current file sorts first", func(d *datedLog) {
+		if runtime.GOOS == "windows" { // It has no inodes.
+			return
+		}
+		d.add(first, "old\n")
+		d.add(second, "a\n")
+		must(0, os.Link(d.path(second), d.path("a-+.log")))
+		d.follow(pattern)
+		d.add(second, "b\n")
+		d.want("a b", "first")
+	})
+	withDatedLog(t, "an old one grows", func(d *datedLog) {
+		d.add("a-errors.log", "x\n")
+		d.add(first, "a\n")
+		d.follow(pattern)
+		d.add("a-errors.log", "y\n")
+		d.want("a", "first", "follow it by its own name")
+	})
 	withDatedLog(t, "the program returns to its undated name", func(d *datedLog) {
 		d.add("a-now.log", "a\n")
 		d.follow(pattern)
@@ -105,6 +123,26 @@ func TestAWrongDateDoesNotStopTheRecording(t *testing.T) {
 		d.want("c d", "first", wrong)
 		want(d.t, strings.Count(d.warnings, "\n"), 1)
 	})
+	withDatedLog(t, "the wrong file gets a late line in an outage", func(d *datedLog) {
+		d.add(wrong, "a\n")
+		d.follow(pattern)
+		d.stop()
+		d.add(today, "c\n")
+		d.add(wrong, "b\n")
+		d.follow(pattern)
+		d.add(today, "d\n")
+		d.want("a b | c d", "first rotated", today+" is not recorded")
+	})
+	withDatedLog(t, "an earlier log of today is rewritten", func(d *datedLog) {
+		const earlier, running = "a-2000-01-01_000000.log", "a-2000-01-01_000010.log"
+		d.add(earlier, "a\n")
+		d.follow(pattern)
+		d.add(running, "b\n")
+		d.remove(earlier)
+		d.add(earlier, "other\n")
+		d.add(running, "c\n")
+		d.want("a | b c", "first rotated", earlier+" is not recorded")
+	})
 	withDatedLog(t, "a day between the last two appears in an outage", func(d *datedLog) {
 		d.add("a-1999-12-28.log", "a\n")
 		d.follow(pattern)
@@ -121,7 +159,14 @@ func TestALogThatIsTruncatedInPlaceGetsOneWarning(t *testing.T) {
 	for _, row := range []struct {
 		name, log, next string
 		isOutage        bool
-	}{{"a name", "a.log", "b", false}, {"a busy log", "a.log", "much longer", false}, {"a pattern", "a.log*", "b", false}, {"an outage", "a.log", "b", true}} {
+	}{
+		{"a name", "a.log", "b", false},
+		{"a busy log", "a.log", "much longer", false},
+		{"an outage", "a.log", "b", true},
+		{"a pattern", "a.log*", "b", false},
+		{"a busy pattern", "a.log*", "much longer", false},
+		{"a pattern in an outage", "a.log*", "b", true},
+	} {
 		if row.isOutage && runtime.GOOS == "windows" { // It has no inodes.
 			continue
 		}

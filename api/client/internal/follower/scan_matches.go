@@ -39,16 +39,18 @@ func (s *scan) describePresent() presentLog {
 	p := presentLog{begun: s.Own, precedes: s.precedes, isGone: true}
 	if e := s.present(); e != nil {
 		p.path = e.Path
-		if !logname.Parse(e.Path).HasDate() { // The program may come back to this name after it has renamed the file.
-			s.names.Paths = remember(s.names.Paths, e.Path)
-		}
+		keepsName := false
 		for _, f := range s.found {
 			if f.isOwn || f.entry == e {
 				p.modified = f.ModTime()
 				p.isGone = false
+				keepsName = f.path == e.Path
 			}
 		}
 		p.isGone = p.isGone && s.own == nil
+		if !keepsName && !logname.Parse(e.Path).HasDate() { // The program has renamed its file, and will use this name again.
+			s.names.Paths = remember(s.names.Paths, e.Path)
+		}
 	}
 	p.plainPaths = s.names.Paths
 	return p
@@ -59,15 +61,32 @@ func (s *scan) classifyMatches(ctx context.Context) {
 	present := s.describePresent()
 	isFirst := present.path == ""
 	for _, f := range s.found {
+		s.reconsider(f, present)
 		isNew := !f.isOwn && f.entry == nil && s.names.fits(f.path)
 		if isNew && (f.text.Length > 0 || f.unreadable) {
 			m := match{path: f.path, modified: f.ModTime(), length: f.text.Length}
 			m.copyOf, f.copied = s.originalOf(ctx, f, present)
+			m.replacesLog = slices.ContainsFunc(s.Entries, func(e *entry) bool { return e.Path == f.path && e.Receipts != "" })
 			f.kind = classify(m, present)
 		}
 		if isFirst && f.kind != stray && f.path == logname.Uncompressed(f.path) { // The file before it stands for the present one.
-			present.path = f.path
+			present.match = matchOf(f.listed)
 		}
+	}
+}
+
+// reconsider makes a file a new match again if it grows although it was left out as older. It may be a stray from before
+// the first start, or today's log beside a present one with a wrong date.
+func (s *scan) reconsider(f *scanned, present presentLog) {
+	e := f.entry
+	if e == nil || e.Waiting || e.Receipts != "" || f.text.Length <= e.Text.Length {
+		return
+	}
+	kind := classify(matchOf(f.listed), present)
+	isToday := logname.Parse(f.path).IsDatedOn(f.ModTime())
+	if kind == stray || kind == nextLog && isToday && logname.Parse(present.path).IsDatedAhead(f.ModTime()) {
+		s.remove(e)
+		f.entry = nil
 	}
 }
 

@@ -117,7 +117,7 @@ func (t *tail) poll(ctx context.Context) error {
 	hasText := isOpen && t.hasMarks()
 	hasLostText := isOpen && !hasText && !t.catalog.locating
 	// A busy log may have grown to its former size again. A rotated one that keeps its size is being shredded.
-	if hasLostText && (isLive || t.info.Size() < before.Size && t.catalog.followsPattern()) {
+	if hasLostText && (isLive || t.catalog.followsPattern() && (t.info.Size() < before.Size || !t.catalog.hasLater())) {
 		t.catalog.warnOfTruncation(t.path)
 	}
 	if t.catalog.own, t.catalog.locating = t.info, !hasText; !hasText {
