@@ -109,7 +109,7 @@ tools_for_long_tiers() {
 	need jarsigner default-jdk-headless
 	need wine
 	need x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64
-	[ "$size" = long ] || need qemu-arm qemu-user
+	need qemu-x86_64 qemu-user
 	witness_tools
 	machine_tools
 }

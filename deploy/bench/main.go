@@ -42,7 +42,7 @@ func main() {
 
 // all returns every suite.
 func all() []suite {
-	return slices.Concat(network(), steady(), joining(), smallMachines(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
+	return slices.Concat(network(), steady(), joining(), smallMachines(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{kernels(), follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
 }
 
 // run prints the table. With check, a missed goal is an error.
@@ -84,6 +84,9 @@ func run(ctx context.Context, check bool, only string) error {
 // measure runs a suite and returns the metrics of each benchmark by unit.
 func measure(ctx context.Context, s suite) (map[string]map[string]float64, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "1h", s.dir)
+	if s.bench == eachKernel { // Its reference is the loop that a processor without any kernel runs.
+		cmd.Env = append(os.Environ(), "GODEBUG=cpu.sha=off")
+	}
 	text, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("go test -bench '%s' %s: %w\n%s", s.bench, s.dir, err, text)
@@ -207,7 +210,7 @@ type suite struct {
 func stable() []suite {
 	return []suite{
 		{"./miner", "BenchmarkScan", "1s", []row{
-			{what: "mining: kernel against a loop over Sum256, MH/s", run: "BenchmarkScan/kernel", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 5, checkMin: 2.5, needs: "SHA-NI or AVX-512"}, // 3 with Intel's SHA-NI
+			{what: "mining: kernel against a loop over Sum256, MH/s", run: "BenchmarkScan/kernel", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 5, checkMin: 2.5, needs: "SHA-NI or AVX2"}, // 3 with Intel's SHA-NI
 			{what: "mining: portable loop against the same, MH/s", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
 		}},
 		{"./chain", "BenchmarkBlock", "1s", []row{
