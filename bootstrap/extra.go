@@ -43,9 +43,12 @@ func (c *Connector) otherDialLimit() int {
 	return maxOtherDials
 }
 
-// isInCrowd reports whether enoughPeers are announced or connected. The other peers of the book do not count, because a
+// isInCrowd reports whether enoughPeers are announced or connected, or may soon be. The other peers of the book do not count, because a
 // small class may remember many that have left.
 func (c *Connector) isInCrowd() bool {
+	if time.Now().Before(c.round.censusEnds) {
+		return true
+	}
 	present := len(c.host.Network().Peers())
 	for id, p := range c.book.peers {
 		if present >= enoughPeers {

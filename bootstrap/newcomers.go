@@ -12,12 +12,22 @@ import (
 const (
 	roundLength = 150 * time.Millisecond // in which the answers arrive
 	randomFor   = time.Second            // from the beginning of the round
+
+	// A neighbour answers at most once a second, so a node that starts among others hears of a crowd only bit by bit. Until it
+	// can have heard all, it dials as if it were in one.
+	censusLength = 1500 * time.Millisecond
 )
 
-// announcementRound is the time at which the latest round of announcements began.
-type announcementRound struct{ began time.Time }
+// announcementRound has the times of the announcements.
+type announcementRound struct {
+	began      time.Time // the latest round
+	censusEnds time.Time // zero before the first one
+}
 
 func (r *announcementRound) noteAnnouncement(now time.Time) {
+	if r.began.IsZero() {
+		r.censusEnds = now.Add(censusLength)
+	}
 	if now.Sub(r.began) >= roundLength {
 		r.began = now
 	}
@@ -42,6 +52,9 @@ func (r *announcementRound) spread(due []*knownPeer, now time.Time) (_ []*knownP
 			}
 		}
 		rand.Shuffle(len(at), func(i, j int) { due[at[i]], due[at[j]] = due[at[j]], due[at[i]] })
+	}
+	if now.Before(r.censusEnds) {
+		return due, r.censusEnds
 	}
 	return due, time.Time{}
 }
