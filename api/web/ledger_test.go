@@ -217,7 +217,7 @@ func TestLedgerSaysWhatFillsTheDisk(t *testing.T) {
 	n.receipt(n.send(clerk, chain.Transaction{Data: "a record"}).ID())
 	b.open(n.url + "/#/network")
 	const facts = `[...document.querySelectorAll(".fact")].map((e) => [...e.children].map((c) => c.textContent).join("|"))`
-	b.await(facts + `.some((text) => /^Size\|[\d.]+\s\w+\|It grows by about [1-9][\d.]*\s\w+ a day\./.test(text))`)
+	b.await(facts + `.some((text) => /^Size\|[\d.]+\s\w+\|The growth is shown once/.test(text))`)
 	b.await(facts + `.includes("Records of the last week|north 100%|Hardly any are from another organisation.")`)
 
 	// No disk of a test is that full, so the page gets the rest of the status from a script.
@@ -227,11 +227,13 @@ func TestLedgerSaysWhatFillsTheDisk(t *testing.T) {
 			if (!new URL(response.url).pathname.endsWith("/v1/status")) return response;
 			const status = await response.json();
 			status.store.days_left = 90;
+			status.store.growth_unknown = false;
 			status.store.organisations = [{ name: "south", share: 0.75 }, { name: "north", share: 0.25 }];
 			status.notes = [{ name: "growth", code: "disk_forecast", detail: "soon", fix: "set a pace" }];
 			return new Response(JSON.stringify(status), response);
 		}`)
 	b.do(chromedp.Reload())
+	b.await(facts + `.some((text) => /It grows by about [1-9][\d.]*\s\w+ a day\./.test(text))`)
 	b.awaitText(".fact", "The disk is full in 90 days. Advice: set a pace.")
 	b.await(facts + `.includes("Records of the last week|south 75%|The others: north 25%.")`)
 }

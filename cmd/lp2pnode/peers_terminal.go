@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	peerproblems "github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // printPeersOnce is the output of peers on a terminal, where each peer has one row. Those about which there is something
@@ -20,7 +19,7 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 	var ordinary []client.Peer
 	var others [][]any
 	for _, p := range peers {
-		if at := slices.IndexFunc(d.Missing, func(m client.MissingPeer) bool { return m.ID == p.ID }); at >= 0 && p.Reason == string(reputation.ReasonClosed) {
+		if at := slices.IndexFunc(d.Missing, func(m client.MissingPeer) bool { return m.ID == p.ID }); at >= 0 && p.Reason == "closed" {
 			p.Reason = peerproblems.Brief(d.Missing[at].Error) // Why it stays away says more than that it has left.
 		}
 		if why := briefReason(p); why != "" || p.State == client.PeerDisconnected {

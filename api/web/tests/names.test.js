@@ -62,8 +62,10 @@ test("the line on the topic has the outcomes, and the rule and the peer of the l
   const from = (/** @type {string | undefined} */ agent) =>
     line({ accept: 212, reject: 1, last_rejection: { rule: "hash", peer: B, agent, at: new Date(0).toISOString() } });
   assert.equal(line(undefined), "");
-  assert.match(line({ accept: 1, reject: 0 }), /“blocks” has accepted 1 block from peers and rejected 0 since this node started\.$/);
-  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks from peers and rejected 1 .* rule “hash”, and came from mallory \(…oaMtimQ5\) 5\.0 s ago\.$/);
+  assert.match(line({ accept: 1, reject: 0 }), /accepted 1 block from the gossip topic “blocks”, rejected 0, and dropped 0 without blaming a peer\.$/);
+  const last_drop = { reason: "balance", at: new Date(0).toISOString() };
+  assert.match(line({ accept: 3, reject: 0, dropped: 4, dropped_after_relay: 1, last_drop }), /accepted 2 blocks .* dropped 4 .* 5\.0 s ago, for the reason “balance”\.$/);
+  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks .* rejected 1, .* rule “hash”, and came from mallory \(…oaMtimQ5\) 5\.0 s ago\.$/);
   assert.match(from("lp2pnode/1.0 anna"), /from anna \(…oaMtimQ5\) /);
   assert.match(from(undefined), /from …oaMtimQ5 /);
 });
