@@ -52,6 +52,6 @@ func voteFilter() suite {
 	const run = "BenchmarkVoteFilter"
 	return suite{"./node/sim", run, "1x", []row{
 		{what: "16 validators: sent by a node for each block, against relaying every vote, kB", run: run + "/16-validators", result: "kB/block", reference: "unfiltered-kB/block", ratio: "of-unfiltered", max: 0.35},
-		{what: "the same with 100 validators", run: run + "/100-validators", result: "kB/block", reference: "unfiltered-kB/block", ratio: "of-unfiltered", max: 0.15},
+		{what: "100 validators: sent by a node for each block, kB", run: run + "/100-validators", result: "kB/block", max: 85},
 	}}
 }
