@@ -22,6 +22,7 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestTwoConnectorsConnect(t *testing.T) {
@@ -175,12 +176,7 @@ func TestBannedPeersAreNotDialled(t *testing.T) {
 func TestUnreachableEntryIsReportedOnceWithCauseAndFix(t *testing.T) {
 	t.Parallel()
 	a := newHost(t, newKey(t), "0")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	_ = l.Close() // nothing listens on the port now
+	port := testenv.FreePort()
 	entry := "/ip4/127.0.0.1/tcp/" + port
 	f := start(t, a, Config{Entries: entries(t, entry)})
 	await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", entry, "refused", "fix=") })

@@ -116,7 +116,7 @@ func checkMinerPort(t *testing.T, c *cluster) {
 		}
 	}
 	requireMinerAt("127.0.0.1:")
-	port := freePort(t, "0")
+	port := testenv.FreePort()
 	named := *c
 	named.env = append(slices.Clone(c.env), "LP2P_MINER_API_PORT="+port, "LP2P_GENESIS=./missing.json")
 	named.must(t, "up", "-d", "--no-deps", "miner1")

@@ -383,7 +383,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	c := &cluster{t: t, compose: composeTool(t), project: fmt.Sprintf("lp2ptest%d", os.Getpid())}
 	c.image = c.project + ":test"
-	apiPort, p2pPort := freePort(t, "9471"), freePort(t, "9470")
+	apiPort, p2pPort := portOrFree("9471"), portOrFree("9470")
 	c.api = client.New("http://127.0.0.1:" + apiPort)
 	for _, entry := range os.Environ() {
 		if !strings.HasPrefix(entry, "LP2P_") && !strings.HasPrefix(entry, "COMPOSE_") {
@@ -391,27 +391,18 @@ func newCluster(t *testing.T) *cluster {
 		}
 	}
 	c.env = append(c.env, "DOCKER_BUILDKIT=0", "LP2P_DOCKERFILE=deploy/Dockerfile.binary", "LP2P_IMAGE="+c.image,
-		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort, "LP2P_MINER_P2P_PORT="+freePort(t, "9480"))
+		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort, "LP2P_MINER_P2P_PORT="+portOrFree("9480"))
 	c.configure(t, nil)
 	t.Cleanup(c.remove)
 	return c
 }
 
-// freePort returns the preferred port of this machine, or another one if it is in use.
-func freePort(t *testing.T, preferred string) string {
-	t.Helper()
-	l, err := net.Listen("tcp", ":"+preferred)
-	if err != nil {
-		if l, err = net.Listen("tcp", ":0"); err != nil {
-			t.Fatal(err)
-		}
+// portOrFree returns the preferred port of this machine, or a free one if it is in use.
+func portOrFree(preferred string) string {
+	if l, err := net.Listen("tcp", ":"+preferred); err == nil && l.Close() == nil {
+		return preferred
 	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
+	return testenv.FreePort()
 }
 
 func lastLine(out []byte) string {

@@ -27,7 +27,7 @@ func newVisitor(t *testing.T) *visitor {
 	return &visitor{
 		t:     t,
 		env:   []string{"HOME=" + t.TempDir(), "LP2P_MDNS=false", "LP2P_REACH=false"},
-		ports: " --listen /ip4/127.0.0.1/tcp/" + freePort(t, "0") + " --api 127.0.0.1:" + freePort(t, "0"),
+		ports: " --listen /ip4/127.0.0.1/tcp/" + testenv.FreePort() + " --api 127.0.0.1:" + testenv.FreePort(),
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -153,7 +152,7 @@ func checkScrapes(t *testing.T, c *cluster) {
 	needTool(t, "prometheus")
 	program, _ := exec.LookPath("prometheus")
 	libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
-	addr := freeAddress(t)
+	addr := testenv.FreeAddress()
 	// The names of containers need no DNS server, and no other name leaves the container.
 	run := []string{"run", "-d", "--network", c.project + "_ledger", "--dns", "127.0.0.1", "-p", addr + ":9090", "--entrypoint", program}
 	for _, file := range append(regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1), program) {
@@ -257,7 +256,7 @@ func scrapeWith(t *testing.T, targets []string) string {
 	}
 	config := shipped[:where] + `    static_configs: [{targets: ["` + strings.Join(targets, `", "`) + "\"]}]\n"
 	config = strings.NewReplacer("15s", "1s", "[rules.yml]", "["+rules+"]").Replace(config)
-	dir, addr := t.TempDir(), freeAddress(t)
+	dir, addr := t.TempDir(), testenv.FreeAddress()
 	path := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
@@ -287,7 +286,7 @@ func localCluster(t *testing.T, count int) []string {
 	}
 	var apis []string
 	for i := range count {
-		api := freeAddress(t)
+		api := testenv.FreeAddress()
 		spawn(t, "env", slices.Concat(line, []string{"--data-dir", dir, "--api", api})...)
 		awaitHTTP(t, "http://"+api+"/v1/status")
 		var status struct{ Addresses []string }
@@ -325,16 +324,6 @@ func spawn(t *testing.T, name string, args ...string) {
 			t.Logf("end of the log of %s %s:\n%s", filepath.Base(name), strings.Join(args, " "), raw[max(0, len(raw)-3000):])
 		}
 	})
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // awaitHTTP waits until a URL answers with status 200.
@@ -408,7 +397,7 @@ func TestMonitoringGrafanaShowsDashboard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := freeAddress(t)
+	addr := testenv.FreeAddress()
 	name := fmt.Sprintf("lp2pgrafana%d", os.Getpid())
 	out, err := exec.Command("docker", "run", "-d", "--rm", "--name", name, "-p", addr+":3000",
 		"-e", "GF_AUTH_ANONYMOUS_ENABLED=true",

@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // onHandshake is a gater that admits everybody, and calls a function at the end of each handshake.
@@ -40,21 +42,17 @@ func hostWithOptions(t *testing.T, options ...libp2p.Option) host.Host {
 
 func TestRefusedTCPIsUsedIfItOpensDuringTheQUICDial(t *testing.T) {
 	for _, opens := range []bool{true, false} {
-		free, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		free := ma.StringCast("/ip4/127.0.0.1/tcp/" + testenv.FreePort())
 		starting := hostWithOptions(t)
 		if err := starting.Network().Listen(ma.StringCast("/ip4/127.0.0.1/udp/0/quic-v1")); err != nil {
 			t.Fatal(err)
 		}
 		dialler := hostWithOptions(t, libp2p.ConnectionGater(onHandshake{call: sync.OnceFunc(func() {
 			if opens {
-				_ = starting.Network().Listen(free.Multiaddr()) // the transport shows a failure
+				_ = starting.Network().Listen(free) // the transport shows a failure
 			}
 		})}))
-		_ = free.Close()
-		to := peer.AddrInfo{ID: starting.ID(), Addrs: append(starting.Network().ListenAddresses(), free.Multiaddr())}
+		to := peer.AddrInfo{ID: starting.ID(), Addrs: append(starting.Network().ListenAddresses(), free)}
 		if err := dialler.Connect(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}

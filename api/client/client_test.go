@@ -6,11 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // responds returns a client of a server that always sends the same response.
@@ -26,15 +27,8 @@ func responds(t *testing.T, status int, contentType, body string) *Client {
 }
 
 func TestUnreachableNodeIsExplainedInOneLine(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_, err = New(addr).Status(t.Context())
+	addr := testenv.FreeAddress()
+	_, err := New(addr).Status(t.Context())
 	want := "no node answers at http://" + addr
 	var unreachable *UnreachableError
 	if !errors.As(err, &unreachable) || err.Error() != want {

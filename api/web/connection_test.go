@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -116,17 +117,12 @@ func startNginx(t *testing.T, upstream string) string {
 	if block == nil {
 		t.Fatalf("the manual has no settings for nginx: %v", err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address, dir := free.Addr().String(), t.TempDir()
+	address, dir := testenv.FreeAddress(), t.TempDir()
 	write(t, filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, `daemon off; master_process off; pid nginx.pid; events {}
 		http { access_log off; client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
 		server { listen %s; location / { return 404; } %s } }`, address, strings.Replace(string(block[1]), "http://127.0.0.1:9471", upstream, 1)))
 	cmd := exec.CommandContext(t.Context(), nginx, "-p", dir, "-c", "nginx.conf", "-e", "stderr")
 	cmd.Stderr = t.Output()
-	_ = free.Close() // nginx reports it if the port is not free
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -29,7 +30,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 	write(t, "other.pdf", "another report")
 	write(t, "receipt.json", string(receipt))
 
-	nobody := freeAddress(t)
+	nobody := testenv.FreeAddress()
 	for _, m := range []struct{ what, typed, cure string }{
 		{"a command of other programs", "start", "lp2pnode without a command starts a node"},
 		{"no such command to stop", "stop", "press Ctrl-C"},
@@ -179,17 +180,6 @@ func write(t *testing.T, path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// freeAddress returns an address at which nothing listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // p2pAddress returns the HOST:PORT on which a node listens for peers.

@@ -24,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -83,7 +84,7 @@ func TestFoundAndJoinAnswerProbesBeforeTheirNodeStarts(t *testing.T) {
 		"bootstrap peers":     {"--bootstrap", silent.Addr().String()},
 	} {
 		t.Run(activity, func(t *testing.T) {
-			api, dir := freeAddress(t), filepath.Join(t.TempDir(), "new")
+			api, dir := testenv.FreeAddress(), filepath.Join(t.TempDir(), "new")
 			runUntilCleanup(t, io.Discard, append(append(args, "--data-dir", dir, "--api", api), quietNode...)...)
 			requireStarting(t, api, activity)
 			if _, err := node.ReadToken(vfs.Default, dir); err != nil {
@@ -126,7 +127,7 @@ func awaitLine(t *testing.T, text string) (io.Writer, func()) {
 
 func TestCeremoniesWithoutConfirmShareTheAddressOfTheAPI(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	api := freeAddress(t)
+	api := testenv.FreeAddress()
 	for range 2 {
 		out, awaitInvitation := awaitLine(t, "lp2pnode join")
 		args := []string{"found", "union", "--organisation", "north", "--with", "south", "--no-passphrase", "--announce", "/dns4/localhost/tcp/1"}
@@ -137,7 +138,7 @@ func TestCeremoniesWithoutConfirmShareTheAddressOfTheAPI(t *testing.T) {
 
 func TestFirstStartBesideACopiedGenesisFileMissesNoKey(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	api := freeAddress(t)
+	api := testenv.FreeAddress()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, node.GenesisFile), nodetest.Config().Params.Canonical(), 0o600); err != nil {
 		t.Fatal(err)
@@ -200,7 +201,7 @@ func unindexedChain(t *testing.T, blocks int) string {
 
 func TestNodeAnswersProbesAndHoldsRequestsWhileItBuildsAnIndex(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	api, dir := freeAddress(t), unindexedChain(t, 1001) // The store logs the indexing of more than 1,000 blocks.
+	api, dir := testenv.FreeAddress(), unindexedChain(t, 1001) // The store logs the indexing of more than 1,000 blocks.
 	indexing, proceed := make(chan struct{}), make(chan struct{})
 	pause := sync.OnceFunc(func() {
 		close(indexing)

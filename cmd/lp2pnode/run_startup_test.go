@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -35,7 +36,7 @@ func (h logHook) Write(line []byte) (int, error) {
 // TestNodeAnswersProbesWhileItOpensItsStore holds a node up in node.Open, where a migration would.
 func TestNodeAnswersProbesWhileItOpensItsStore(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	api := freeAddress(t)
+	api := testenv.FreeAddress()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	hasProbed := false

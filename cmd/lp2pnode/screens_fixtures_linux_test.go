@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -58,13 +57,12 @@ type stage struct {
 	t       *testing.T
 	term    string // the value of TERM
 	dir     string
-	ports   *atomic.Int32 // the last port that any stage has taken
 	values  map[string]string
 	users   map[string][]string // the environment of each
 	program string
 }
 
-func newStage(t *testing.T, term string, ports *atomic.Int32) *stage {
+func newStage(t *testing.T, term string) *stage {
 	program, err := exec.LookPath("lp2pnode") // TestMain has put this test's own binary first in PATH.
 	if err != nil {
 		t.Fatal(err)
@@ -81,16 +79,16 @@ func newStage(t *testing.T, term string, ports *atomic.Int32) *stage {
 		}
 		write(t, filepath.Join(dir, name), text)
 	}
-	return &stage{t: t, term: term, dir: dir, ports: ports, values: maps.Clone(screenValues), users: map[string][]string{}, program: program}
+	return &stage{t: t, term: term, dir: dir, values: maps.Clone(screenValues), users: map[string][]string{}, program: program}
 }
 
 // environment returns the environment of a user. From the first call on, $P2P_user is the address of the user's
 // node, $PORT_user its port, and $API_user the address of its API.
 func (s *stage) environment(user string) []string {
 	if s.users[user] == nil {
-		s.values["PORT_"+user] = freePort(s.t, s.ports)
+		s.values["PORT_"+user] = testenv.FreePort()
 		s.values["P2P_"+user] = "/ip4/127.0.0.1/tcp/" + s.values["PORT_"+user]
-		s.values["API_"+user] = "127.0.0.1:" + freePort(s.t, s.ports)
+		s.values["API_"+user] = "127.0.0.1:" + testenv.FreePort()
 		s.users[user] = []string{
 			"TERM=" + s.term, "HOME=" + filepath.Join(s.dir, user), "SSH_AUTH_SOCK=" + filepath.Join(s.dir, "agent"),
 			"LP2P_MDNS=false", "LP2P_REACH=false", "LP2P_LISTEN=" + s.values["P2P_"+user], "LP2P_API=" + s.values["API_"+user],

@@ -3,13 +3,11 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/rivo/uniseg"
@@ -25,14 +23,12 @@ func TestEveryCommandFitsATerminal(t *testing.T) {
 	t.Run("each command has an example", requireExamples)
 	t.Run("screens", func(t *testing.T) {
 		tier.Need(t, tier.Processes)
-		var ports atomic.Int32
-		ports.Store(10_000 + rand.Int32N(20_000))
 		// The scenes mostly wait, so they all run at once, whatever -parallel says.
 		var scenes sync.WaitGroup
 		for _, term := range []string{"xterm-256color", "dumb"} {
 			for name, examples := range screenScenes {
 				scenes.Go(func() {
-					t.Run(term+"/"+name, func(t *testing.T) { playScene(newStage(t, term, &ports), name, examples) })
+					t.Run(term+"/"+name, func(t *testing.T) { playScene(newStage(t, term), name, examples) })
 				})
 			}
 		}

@@ -2,9 +2,7 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -14,13 +12,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // TestScripts runs the scripts in testdata/script with the real program. Only run.txtar starts
@@ -52,16 +50,14 @@ func scriptsIn(t *testing.T, dir string) []string {
 // does not exist yet), no LP2P_ variables, and free ports. $API is host:port, and $P2P and
 // $P2P2 are multiaddrs.
 func runScripts(t *testing.T, scripts []string) {
-	var port atomic.Int32
-	port.Store(10_000 + rand.Int32N(20_000))
 	testscript.Run(t, testscript.Params{
 		Files:               scripts,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir+"/home")
-			env.Setenv("API", "127.0.0.1:"+freePort(t, &port))
-			env.Setenv("P2P", "/ip4/127.0.0.1/tcp/"+freePort(t, &port))
-			env.Setenv("P2P2", "/ip4/127.0.0.1/tcp/"+freePort(t, &port))
+			env.Setenv("API", "127.0.0.1:"+testenv.FreePort())
+			env.Setenv("P2P", "/ip4/127.0.0.1/tcp/"+testenv.FreePort())
+			env.Setenv("P2P2", "/ip4/127.0.0.1/tcp/"+testenv.FreePort())
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -72,21 +68,6 @@ func runScripts(t *testing.T, scripts []string) {
 			"field":   setField,
 		},
 	})
-}
-
-// freePort returns the next port on which nobody listens. It is below 32768, because systems
-// assign higher ports to other programs, which could use the port before the script does.
-func freePort(t *testing.T, last *atomic.Int32) string {
-	t.Helper()
-	for range 1000 {
-		port := fmt.Sprint(last.Add(1))
-		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
-			_ = l.Close()
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 // refuses CODE COMMAND… requires that the command ends with this exit code and one line on

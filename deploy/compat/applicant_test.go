@@ -1,6 +1,10 @@
 package compat_test
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
+)
 
 // useApplicant leaves the node of an organisation that has applied, with a file of settings in its data directory.
 func (p *program) useApplicant() {
@@ -8,7 +12,7 @@ func (p *program) useApplicant() {
 	admin := p.newKey(member)
 	p.run("genesis new", genesis, "--chain-id applicant --consensus authority --organisation north="+admin,
 		"--validator", p.run("validator address --data-dir", member))
-	port := freePort(p.t)
+	port := "/tcp/" + testenv.FreePort()
 	north := p.start(member, "--genesis", genesis, "--members-only --listen /ip4/127.0.0.1"+port, "--announce /dns4/localhost"+port)
 	west := p.serve("join", north.ask("invite")["$.token"], "--organisation west --no-passphrase --data-dir applicant", onLoopback)
 	west.dataDir = "applicant"

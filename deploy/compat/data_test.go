@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -83,21 +82,6 @@ func listen(t *testing.T) (l net.Listener, port string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	return l, fmt.Sprintf("/tcp/%d", l.Addr().(*net.TCPAddr).Port)
-}
-
-// freePort returns a port for a node that has to know it in advance, as in /tcp/12345. It is below those that the
-// system hands out, so that no other test's listener or connection takes it before the node starts.
-func freePort(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		port := 10_000 + rand.IntN(20_000)
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			check(t, l.Close())
-			return fmt.Sprint("/tcp/", port)
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 var tcpPort = regexp.MustCompile(`/tcp/\d+`)

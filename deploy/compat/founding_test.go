@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 const onLoopback = "--mdns=false --reach=false --listen /ip4/127.0.0.1/tcp/0"
@@ -18,7 +19,7 @@ const signatureForRules = "founding/east/adoption.json"
 
 // foundCommand returns the founder's command, with a free port.
 func (p *program) foundCommand() string {
-	port := freePort(p.t)
+	port := "/tcp/" + testenv.FreePort()
 	return "found founding --organisation north --with east --no-passphrase --data-dir founding/north --mdns=false --reach=false --listen /ip4/127.0.0.1" + port
 }
 

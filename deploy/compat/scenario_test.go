@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -181,7 +182,7 @@ func (p *program) useAuthority() {
 	first, second := p.run("validator address --data-dir authority/node"), p.run("validator address --data-dir scratch/second")
 	p.run("genesis new authority/genesis.json --chain-id authority --consensus authority --interval 100ms",
 		"--validator", first, "--validator", second, "--allocate", alice+"=1000")
-	port := freePort(p.t)
+	port := "/tcp/" + testenv.FreePort()
 	// An invitation needs an announced address.
 	n := p.start("authority/node", genesis, "--members-only --listen /ip4/127.0.0.1"+port, "--announce /dns4/localhost"+port)
 	n.listMetrics(true)

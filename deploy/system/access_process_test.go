@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile/tlstest"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -90,14 +91,9 @@ func startServer(t *testing.T, program string, config func(address string) (args
 	if err != nil {
 		t.Skipf("NOT TESTED: tokens with %s, which is not in PATH; Debian has a package of that name", program)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
+	address := testenv.FreeAddress()
 	cmd := exec.CommandContext(t.Context(), path, config(address)...)
 	cmd.Stderr = t.Output()
-	_ = free.Close() // the program reports it if the port is not free
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

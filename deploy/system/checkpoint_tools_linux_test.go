@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -38,12 +39,7 @@ func (l *publishedLog) tool(name string, args ...string) *exec.Cmd {
 
 // serveTool starts a program whose last flag takes an address, and returns its URL and its output.
 func (l *publishedLog) serveTool(name string, args ...string) (string, *lockedBuffer) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	_ = listener.Close()
+	address := testenv.FreeAddress()
 	out := inBackground(l.t, l.tool(name, append(args, address)...))
 	nodetest.Await(l.t, name, func() bool {
 		conn, err := net.Dial("tcp", address)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -73,7 +74,7 @@ func measureCometBFT(b *testing.B, c *consortium, program string, l load, settin
 // and requests are raised, so that they refuse nothing.
 func (n *cometNetwork) start(b *testing.B, program string, settings cometSettings) {
 	b.Helper()
-	dir, port, rpc := b.TempDir(), freePort(b), freePort(b)
+	dir, port, rpc := b.TempDir(), testenv.FreePort(), testenv.FreePort()
 	out, err := exec.Command(program, "testnet", "--v", fmt.Sprint(loadNodes), "--o", dir, "--p2p-port", port,
 		"--populate-persistent-peers", "--starting-ip-address", "127.0.0.1").CombinedOutput()
 	if err != nil {
@@ -111,20 +112,6 @@ func (n *cometNetwork) stop() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
-}
-
-func freePort(b *testing.B) string {
-	b.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		b.Fatal(err)
-	}
-	return port
 }
 
 func (n *cometNetwork) get(node int, path string, result any) error {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -36,11 +37,7 @@ func startNginx(t *testing.T, limit string) *behindNginx {
 		t.Fatalf("the manual has no settings for nginx: %v", err)
 	}
 	p := &behindNginx{archiveNetwork: startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), dir: t.TempDir()}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
+	address := testenv.FreeAddress()
 	p.api = "http://ann:opensesame@" + address + "/ledger"
 	p.write("users", "ann:{PLAIN}opensesame\n")
 	p.write("nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
@@ -50,7 +47,6 @@ func startNginx(t *testing.T, limit string) *behindNginx {
 		address, limit, strings.Replace(string(block[1]), "127.0.0.1:9471", p.nodes[0].host(), 1)))
 	cmd := exec.CommandContext(t.Context(), nginx, "-p", p.dir, "-c", "nginx.conf", "-e", "stderr")
 	cmd.Stderr = &p.log
-	_ = free.Close() // nginx reports it if the port is not free
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // releaseBuilds has a function for each commit, which builds it once for all tests.
@@ -50,27 +51,22 @@ func builtRelease(t *testing.T, commit string) string {
 	return path
 }
 
-// freeAddr returns a multiaddr on which a node can listen over its restarts. Its port is below those that the
-// system hands out, so that no listener on port 0 takes it while the node is down.
+// freeAddr returns a multiaddr on which a node can listen over its restarts.
 func freeAddr(t testing.TB) string {
 	t.Helper()
-	const first, count = 12_000, 16_000
-	start := os.Getpid() * 1009 // Two runs at once begin far apart.
-	var err error
-	for range 100 {
-		port := first + int((uint32(start)+givenPorts.Add(1))%count)
-		var ln net.Listener
-		if ln, err = net.Listen("tcp", fmt.Sprintf("%s:%d", loopback(200), port)); err == nil {
-			_ = ln.Close() // nobody has connected
-			return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), port)
-		}
-	}
-	t.Skipf("this machine has no loopback address %s: %v", loopback(200), err)
-	return ""
+	needLoopback(t, 200)
+	return fmt.Sprintf("/ip4/%s/tcp/%s", loopback(200), testenv.FreePort())
 }
 
-// givenPorts counts the ports that freeAddr has tried.
-var givenPorts atomic.Uint32
+// needLoopback skips the test unless the machine has that further loopback address.
+func needLoopback(t testing.TB, i int) {
+	t.Helper()
+	ln, err := net.Listen("tcp", loopback(i).String()+":0")
+	if err != nil {
+		t.Skipf("this machine has no loopback address %s: %v", loopback(i), err)
+	}
+	_ = ln.Close() // nobody has connected
+}
 
 // countsAny returns the metrics above 0 whose lines match, in any release.
 func (p *process) countsAny(pattern string) []string {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -139,7 +140,7 @@ func measureTessera(b *testing.B, program string, d time.Duration) streamResult 
 	if err != nil {
 		b.Fatal(err)
 	}
-	host := net.JoinHostPort("127.0.0.1", freePort(b))
+	host := net.JoinHostPort("127.0.0.1", testenv.FreePort())
 	cmd := exec.Command(program, "--storage_dir", b.TempDir(), "--listen", host)
 	cmd.Env = append(os.Environ(), "LOG_PRIVATE_KEY="+key)
 	if err := cmd.Start(); err != nil {

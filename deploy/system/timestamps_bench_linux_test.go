@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -118,12 +118,7 @@ func startSigstore(b *testing.B) (stamp func() bool) {
 	if server == "" {
 		return nil
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	_ = listener.Close()
+	port := testenv.FreePort()
 	cmd := exec.Command("sh", "-c", strings.Replace(ownChain, "ec -pkeyopt ec_paramgen_curve:P-256", "rsa:3072", 1)+` &&
 		exec "$0" serve --host 127.0.0.1 --port "$1" --disable-ntp-monitoring --log-type prod --timestamp-signer file \
 		--file-signer-key-path own.key --certificate-chain-path own.pem 2>log`, server, port)

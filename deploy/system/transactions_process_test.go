@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // senders are funded accounts with known keys.
@@ -95,15 +96,11 @@ func startSplitNetwork(t testing.TB, dirs []string, genesis string, flags func(i
 	t.Helper()
 	a := &splitNetwork{}
 	for i, dir := range dirs {
-		ln, err := net.Listen("tcp", loopback(i).String()+":0")
-		if err != nil {
-			t.Skipf("this machine has no loopback address %s: %v", loopback(i), err)
-		}
-		port := ln.Addr().(*net.TCPAddr).Port
-		_ = ln.Close()
-		r := newRelay(t, fmt.Sprintf("%s:%d", loopback(i), port))
+		needLoopback(t, i)
+		port := testenv.FreePort()
+		r := newRelay(t, fmt.Sprintf("%s:%s", loopback(i), port))
 		args := []string{
-			"--genesis", genesis, "--announce", r.addr(), "--listen", fmt.Sprintf("/ip4/%s/tcp/%d", loopback(i), port),
+			"--genesis", genesis, "--announce", r.addr(), "--listen", fmt.Sprintf("/ip4/%s/tcp/%s", loopback(i), port),
 		}
 		args = append(args, flags(i)...)
 		if i > 0 {

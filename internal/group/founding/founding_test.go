@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -40,15 +40,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// freeAddr returns a port below those that the system gives to outgoing connections.
-func freeAddr() ma.Multiaddr {
-	for {
-		port := 10_000 + rand.IntN(20_000)
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil && l.Close() == nil {
-			return ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", port))
-		}
-	}
-}
+func freeAddr() ma.Multiaddr { return ma.StringCast("/ip4/127.0.0.1/tcp/" + testenv.FreePort()) }
 
 // organisation is a machine with a disk, a node key and a port.
 type organisation struct {
