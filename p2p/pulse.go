@@ -23,6 +23,10 @@ import (
 // first compare digests over a stream that stays open. The asker writes one byte, the responder its pulse, and the
 // asker its own. That gives each side a round trip and a clock. Statuses follow only if the digests differ (protocol §8).
 //
+// No setting changes the interval of ten seconds. Asking less often would save as much traffic as the digest does, but
+// a node would notice a dead validator later. The digest has its own price: a difference takes one more round trip, and
+// a node whose peers have not changed for five minutes may need twenty to learn of a newcomer that cannot dial it.
+//
 // A pulse does not name its request. It is fresh because a stream has one exchange at a time, and is reset when that fails.
 
 const (

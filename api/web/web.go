@@ -4,6 +4,17 @@
 //
 // The checker (page/receipt.js and its imports) implements the protocol a second time and shares no code
 // with package chain.
+//
+// The page is not an administration console. It admits and revokes writers, because those are the only frequent tasks,
+// and it signs their governance transactions itself with a key that it does not store. A route that made the node sign
+// would turn a token into a governance vote, and tokens and invitations need the API token, which must not enter a
+// browser. A writer request is a line and not a link, because a link would teach administrators to enter their key on a
+// page that a mail has opened.
+//
+// The JavaScript package is the checker behind one function, so it cannot fall behind the node. Its entry
+// page/lp2pnode.js refuses the empty values that a form tolerates, and package.json hides all other modules. The
+// package does not record, because that needs a durable outbox, which the gateway has. There is no Python package,
+// because it would be a third verifier, and Python can run the command.
 package web
 
 import (

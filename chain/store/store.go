@@ -62,6 +62,11 @@
 //	'f' 'x'                                   two decisions that conflict
 //	'f' 'r' hash (32)                         a recovery at that block, which the operator has adopted
 //
+// The rows 'k' index subjects by issuer, so that other writers cannot slow down the lookup of a record's status.
+//
+// Blocks are stored by hash, so a large store needs more compactions and more reads to serve old blocks. An order by
+// height would avoid that, but it would be a new format, to which every store would have to be migrated.
+//
 // # Failure
 //
 // After a failed write the store returns ErrFailed to every call, as if the machine had

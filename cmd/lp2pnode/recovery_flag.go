@@ -19,6 +19,8 @@ func withRecoveryHint(d client.Diagnosis) string {
 }
 
 // addRecoveryFlag adds the flag that namedRecoveries reads.
+// The flag has no environment variable, because a command that is copied into a script or a unit would then silently
+// lose its protection.
 func addRecoveryFlag(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`, and refuse a node that lacks it or has adopted another one. "+
 		"Repeat the flag for several, or pass none if there was none. Without it, a recovery counts while most of your nodes that answer have adopted it, and the command says so.")

@@ -29,6 +29,8 @@ func HeldFor(ctx context.Context) time.Duration {
 
 // heldBody is the body of a held request. It keeps an abandoned request from being carried out.
 //
+// A starting service holds requests instead of refusing them, because scripts take /livez to mean that they can begin.
+//
 // net/http ends the context of a request whose client has left, but only once the body has been read. So a small body
 // is read while the request waits. The rest of a large one stays in the connection until the service reads it. In
 // both cases, the service gets the last byte only if the client was still there a moment after that byte.

@@ -2,6 +2,9 @@
 //
 // A bond is a payment to the system account, so a chain without validators accepts it as one, and
 // nothing ever pays the coins back. Consensus cannot refuse such payments, because old blocks may have them.
+//
+// On a chain with stake, the command send does not refuse such a payment, because scripts may bond in that way. It says
+// that it bonds instead.
 package stake
 
 import (

@@ -3,6 +3,10 @@
 // The other side is dead when no byte at all has come from it for [Silence]. A transfer is too slow when it has
 // taken [Grace] longer than its bytes need at [Floor]. No other deadline ends a transfer whose bytes are moving,
 // because everything on a link shares one queue, so a deadline for a small message would also cover a large one.
+//
+// Over HTTP, all outgoing requests pass through internal/apitransport, and all servers through
+// httpguard.LimitTransfers. Both ask the kernel what has moved, because buffers, TLS and compression hide progress from
+// reads and writes.
 package transfer
 
 import "time"

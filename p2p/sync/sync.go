@@ -5,6 +5,9 @@
 // memory, which proves the work (headers.go). Then it fetches the blocks from several
 // peers and adds them in order (blocks.go, queue.go). It checks the headers of several
 // peers at a time, so that no peer can delay it by being slow or by lying.
+//
+// Package p2p fetches branches with a scheduler of its own. Sharing this one would save a few hundred lines, but the
+// fetches that votes wait for would queue behind sync's single chain, and every defence would have to be proved again.
 package sync
 
 import (

@@ -4,6 +4,10 @@
 // Each receipt is judged by package job. The checks here only add findings about how the receipts fit
 // together, and decide derives the result from all of them. With a node, package reconcile counts the
 // batches of a series, so that none can be withheld without a finding.
+//
+// An audit promises the lines of one key's series on one ledger, because counting cannot reach other ledgers. Another
+// key cannot continue the series, and a dishonest recorder could begin afresh under a new name anyway, so doubting the
+// logs of other keys would only raise false alarms.
 package audit
 
 import (

@@ -3,6 +3,9 @@
 // On a terminal, tables, labelled rows and the lines of a log are fitted to its width, which is counted in cells. Free sentences
 // are left to the terminal, because a line feed would spoil the copy of a command in them. For the same reason, no layout
 // breaks a word, a command, JSON or a [Cell] that is marked as whole. Output to a file or a pipe is aligned, but never wrapped.
+//
+// Free sentences and errors are not wrapped. Many of them contain a command, and a line feed would spoil its copy,
+// whereas a terminal's own wrapping does not.
 package screen
 
 import (

@@ -4,6 +4,10 @@
 // DEFLATE can expand a byte a thousand times. Here, each byte of the stream earns an allowance of maxRatio bytes of
 // content. The allowance begins at zero, so that a new stream brings no credit, and it is capped, so that little can be
 // saved up for a burst. A Reader fails if the content exceeds the allowance, and a Writer pads to stay within it.
+//
+// GossipSub's stream is compressed as a whole, because a vote repeats most of the one before it, and compressing each
+// message alone would save nothing. Compressing the whole connection would save a little more, but invitations and
+// other secrets would then share a window with a stranger's text (see docs/defence.md).
 package deflate
 
 import (

@@ -1,5 +1,7 @@
 // Package frames changes what GossipSub writes to a peer, for which the library has no hook. It relies on
 // GossipSub writing one frame at a time, which is an RPC with its length.
+//
+// No other code changes those RPCs.
 package frames
 
 import (

@@ -3,6 +3,9 @@
 // An author sends its votes to all connected validators, so GossipSub's copies would be most of the traffic. Each
 // validator therefore lists the authors that it hears directly, and its peers leave their votes out. A review of
 // each vote makes up for what the copies would have achieved.
+//
+// Copies of blocks are not withheld, although that would save more traffic. A faulty producer could then delay a
+// receipt by a round trip if it left out some validators, and the fetching of blocks would get one more rule.
 package votefilter
 
 import (
