@@ -14,7 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// nameChain is an entry of testdata/names.json, which docs/verdicts.md describes.
+// nameChain is an entry of testdata/names.json, which testdata/README.md describes.
 type nameChain struct {
 	vectorChain
 	Vectors []nameVector `json:"vectors"`

@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// paymentVectors is testdata/payments.json, which docs/verdicts.md describes.
+// paymentVectors is testdata/payments.json, which testdata/README.md describes.
 type paymentVectors struct {
 	Genesis chain.Params     `json:"genesis"`
 	Blocks  []string         `json:"blocks"`

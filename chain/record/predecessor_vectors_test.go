@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// predecessorVectors is testdata/predecessors.json, which docs/verdicts.md describes.
+// predecessorVectors is testdata/predecessors.json, which testdata/README.md describes.
 type predecessorVectors struct {
 	Genesis      chain.Params        `json:"genesis"`
 	Predecessors []chain.Params      `json:"predecessors"`

@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "write the vectors in testdata")
 
-// vectorChain is an entry of testdata/verdicts.json, which docs/verdicts.md describes.
+// vectorChain is an entry of testdata/verdicts.json, which testdata/README.md describes.
 type vectorChain struct {
 	Genesis chain.Params     `json:"genesis"`
 	Blocks  []string         `json:"blocks"`

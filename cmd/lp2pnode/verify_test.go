@@ -21,7 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// verdictChain is a chain of the verdict vectors, which docs/verdicts.md describes.
+// verdictChain is a chain of the verdict vectors, which chain/record/testdata/README.md describes.
 type verdictChain struct {
 	Genesis chain.Params
 	Blocks  []string
