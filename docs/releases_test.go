@@ -90,20 +90,27 @@ func TestFormerAnchorsOfTheReleaseNotesLeadToTheirSteps(t *testing.T) {
 	}
 }
 
-func TestReleaseNotesAreOrderedByRelease(t *testing.T) {
-	page, err := os.ReadFile(earlierCommits)
-	if err != nil {
-		t.Fatal(err)
-	}
+// TestUpgradeStepsAreOrderedByRelease protects the reader, who stops in each list at the first release that is older than theirs.
+func TestUpgradeStepsAreOrderedByRelease(t *testing.T) {
 	releases := newestFirst(t)
-	var positions []int
-	for _, heading := range regexp.MustCompile(`(?m)^## (?:From )?(\S+)`).FindAllStringSubmatch(string(page), -1) {
-		positions = append(positions, slices.Index(releases, heading[1]))
-		if anchor := `<a id="` + heading[1] + `"></a>`; !strings.Contains(string(page), anchor+"\n\n"+heading[0]) {
-			t.Errorf("want %s before %q, because links name only the release", anchor, heading[0])
+	item := regexp.MustCompile("(?m)^- (?:`(\\w+)`: )?.*")
+	steps := 0
+	for section := range strings.SplitSeq(readPage(t, earlierCommits), "\n## ") {
+		list, _, _ := strings.Cut(section, "\n### ") // A subsection names its release once, in its introduction.
+		previous := 0
+		for _, m := range item.FindAllStringSubmatch(list, -1) {
+			steps++
+			switch position := slices.Index(releases, m[1]); {
+			case position < 0:
+				t.Errorf("want one of the releases %v at the beginning of %q", releases, m[0])
+			case position < previous:
+				t.Errorf("want %q above the steps for %s", m[0], releases[previous])
+			default:
+				previous = position
+			}
 		}
 	}
-	if len(positions) == 0 || positions[0] < 0 || !slices.IsSorted(positions) {
-		t.Errorf("want sections in the order of %v, got the positions %v", releases, positions)
+	if steps == 0 {
+		t.Errorf("found no steps in %s", earlierCommits)
 	}
 }
