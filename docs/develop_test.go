@@ -12,7 +12,7 @@ func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 	requireQuotes(t, "develop.md", map[string][]string{
 		"go": {"client/main.go", "embedded/main.go"}, "python": {"", ""}, "js": {"", ""},
 	})
-	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": {"read.py"}, "js": {"read.mjs", ""}})
+	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": {"read.py"}, "js": {""}})
 	requireQuotes(t, "own-chain.md", map[string][]string{"go": {"ownrule/main.go", "ownrule/main.go", "ownrule/main.go"}})
 }
 
