@@ -76,6 +76,44 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	})
 }
 
+func TestReorgIsProvokedAsWritten(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	if !ownNetwork(t) {
+		return
+	}
+	commands := slices.DeleteFunc(documentedCommands(t, httpAPIPage), func(c documentedCommand) bool {
+		return !strings.Contains(c.line, "reorg")
+	})
+	if len(commands) < 4 {
+		t.Fatalf("want a genesis file, two nodes and their blocks, got %v", commands)
+	}
+	p := &programmer{reader: newReader(t)}
+	p.output(commands[0].line)
+	p.node = p.launch(commands[1].line)
+	nodetest.Await(t, "the first node", func() bool { return p.status("").PeerID != "" })
+	p.startPeer(commands[2].line)
+
+	stream, stop := p.background("curl -sN 'http://127.0.0.1:9471/v1/events?kinds=block'")
+	defer stop()
+	event := regexp.MustCompile(`(?m)^event: (\w+)\n`)
+	awaitEvents := func(want ...string) {
+		t.Helper()
+		nodetest.Await(t, fmt.Sprint("the events ", want), func() bool {
+			got := event.FindAllStringSubmatch(stream.String(), -1)
+			return slices.EqualFunc(got, want, func(m []string, name string) bool { return m[1] == name })
+		})
+	}
+	awaitEvents("start")
+	p.output(commands[3].line)
+	awaitEvents("start", "block")
+	for _, c := range commands[4:] {
+		p.output(c.line)
+	}
+	awaitEvents("start", "block", "revert", "block", "block")
+	p.stop()
+}
+
 // foundOnDefaultPorts founds a ledger of two organisations, and returns the reader on the founder's machine.
 func foundOnDefaultPorts(t *testing.T) *reader {
 	dir := newReader(t).dir
@@ -166,6 +204,7 @@ func (p *programmer) commands() (preparation, examples []string) {
 		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
 		case has("go mod "):
 			next = &examples
+		case has("reorg"): // TestReorgIsProvokedAsWritten
 		case has("~/test"), has("dev.json"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
 		default:
 			*next = append(*next, c.line)
