@@ -319,3 +319,17 @@ func TestPreviousExtraConnectionIsClosedUnlessItIsNeeded(t *testing.T) {
 		})
 	}
 }
+
+func TestStartingNodeWaitsToHearWhetherItIsInACrowd(t *testing.T) {
+	for later, want := range map[int]int{0: 25, 25: maxOtherDials} {
+		inHall(t, 26+later, 1, func(t *testing.T, h *hall) {
+			h.split(26)
+			h.run(time.Second)
+			h.join(26)
+			h.run(30 * time.Second)
+			if got := len(h.laptops[0].peers()); got != want {
+				t.Errorf("with %d later announcements: want %d peers, got %d", later, want, got)
+			}
+		})
+	}
+}
