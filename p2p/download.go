@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
@@ -21,12 +22,15 @@ func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.
 	}
 	wasStored := c.n.has(hashes[0]) // A repair asks for blocks whose stored bytes are damaged.
 	for {
-		asked, last := hashes, hashes[len(hashes)-1]
+		asked := hashes
+		var received atomic.Int64
 		want := downloads.Want{Kind: downloads.Blocks, Peer: p.ID, Keys: asked, IsSlow: c.IsSlow(p.ID)}
 		want.IsVouchedFor = !wasStored && (c.n.isKnown(p.ID) || ctx.Value(votedKey{}) != nil)
-		want.IsNeedless = func() bool { return !wasStored && c.n.has(last) }
+		// The block that is arriving decides, because it may be far larger than the missing ones after it.
+		want.IsNeedless = func() bool { return !wasStored && c.n.has(asked[min(int(received.Load()), len(asked)-1)]) }
 		err := c.download(ctx, want, p.Conn, blocksRequest{Hashes: asked, Type: "blocks"}, len(asked), func(line []byte) error {
 			hashes = hashes[1:]
+			received.Add(1)
 			return take(line)
 		})
 		if !errors.Is(err, downloads.ErrGaveWay) {

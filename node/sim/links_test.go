@@ -218,6 +218,33 @@ func TestNodeJoinsInTheTimeOfItsLink(t *testing.T) {
 	})
 }
 
+func TestDownloadSkipsALargeBlockThatHasArrivedMeanwhile(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLinks(t, 1, 1, 0, behindSlowLink(1, 64))
+		miner := l.Nodes[0]
+		mine := func(txs ...*chain.Transaction) *chain.Block {
+			for _, tx := range txs {
+				must(0, miner.Node.SubmitTransaction(t.Context(), tx))
+			}
+			time.Sleep(2 * time.Second)
+			return l.mineWith(miner, txs)
+		}
+		txs, size := l.fill(largeRecord)
+		large := mine(txs...)
+		mine(l.sign(unsignedRecord(1, "small")))
+		l.Join()
+		time.Sleep(10 * time.Second)
+		slow := l.Nodes[1].Ledger()
+		must(slow.AddBlocks(chain.Source{Origin: chain.FromSync}, large))
+		time.Sleep(linkTime(size, 64_000) / 5)
+		if got := slow.Tip().Tip.Height; got != large.Height+1 {
+			t.Errorf("want the small block after the large one, got height %d", got)
+		}
+		l.requireNoBlame()
+	})
+}
+
 func TestSlowNodeCatchesUpAfterABurst(t *testing.T) {
 	runLinkCases(t, 2, []linkCase{
 		{192, 3, 0, largeRecord, 2.5},

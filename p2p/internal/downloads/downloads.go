@@ -69,7 +69,7 @@ type Want struct {
 	IsSlow bool
 	// IsVouchedFor is whether a validator has signed or voted for the block, or the peer is no stranger.
 	IsVouchedFor bool
-	// IsNeedless reports whether the download brings only what the node has. It may be nil.
+	// IsNeedless reports whether the download is bringing what the node has. It may be nil.
 	IsNeedless func() bool
 	// IsRuledOut reports whether a rival of the block is final, so that only its transactions are of use. It may be nil.
 	IsRuledOut func() bool
