@@ -96,7 +96,8 @@ func sealer(b *testing.B, threads int) contender {
 // BenchmarkScan compares the loops over nonces with the standard library and with C.
 func BenchmarkScan(b *testing.B) {
 	for _, k := range kernels() {
-		b.Run(k.instructions, func(b *testing.B) { compareKernel(b, &k) })
+		// A number after a hyphen would look like that of the processors.
+		b.Run(strings.ReplaceAll(k.instructions, "-", ""), func(b *testing.B) { compareKernel(b, &k) })
 	}
 	if k := fastest(); k != nil {
 		b.Run("kernel", func(b *testing.B) { compareKernel(b, k) })

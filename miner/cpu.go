@@ -190,8 +190,9 @@ func (k *kernel) search(seal *chain.Hash, first, count uint64, target *chain.Has
 // fastest returns the kernel that is the fastest on this processor, or nil if none
 // runs on it. It measures them once, in a millisecond, because processors with the
 // same instructions differ by a factor of two.
-var fastest = sync.OnceValue(func() *kernel {
-	all := kernels()
+var fastest = sync.OnceValue(func() *kernel { return fastestOf(kernels()) })
+
+func fastestOf(all []kernel) *kernel {
 	least := make([]time.Duration, len(all))
 	for try := range 7 {
 		for i := range all {
@@ -206,4 +207,4 @@ var fastest = sync.OnceValue(func() *kernel {
 		return nil
 	}
 	return &all[slices.Index(least, slices.Min(least))]
-})
+}

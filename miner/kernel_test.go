@@ -4,7 +4,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // The hit is in each lane of two groups, and the low word of the nonce wraps before, at and after it.
@@ -36,4 +39,26 @@ func TestAVX2KernelUsesOnlyItsOwnRegisters(t *testing.T) {
 	if register := regexp.MustCompile(`\b([XY](1[6-9]|[23]\d)|[ZK]\d+)\b`).Find(text); register != nil {
 		t.Errorf("it uses %s", register)
 	}
+}
+
+func TestFastestKernelIsChosen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		taking := func(d time.Duration) kernel {
+			return kernel{d.String(), 1, func(_ *[32]byte, _, groups uint64, _ uint32) uint64 {
+				time.Sleep(d)
+				return groups
+			}}
+		}
+		if got := fastestOf([]kernel{taking(2), taking(1), taking(3)}); got.instructions != "1ns" {
+			t.Errorf("got the kernel that takes %s", got.instructions)
+		}
+		// Here the real kernels take no time, as by the clock of Windows.
+		usual := []string{"AVX2", "SHA", "AVX-512"}
+		chosen := fastestOf(kernels())
+		for _, other := range kernels() {
+			if slices.Index(usual, other.instructions) > slices.Index(usual, chosen.instructions) {
+				t.Errorf("got %s instead of %s", chosen.instructions, other.instructions)
+			}
+		}
+	})
 }

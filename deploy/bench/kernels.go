@@ -2,7 +2,8 @@ package main
 
 const eachKernel = "BenchmarkScan/(SHA|AVX)"
 
-// kernels is the suite for each kernel of the miner that this processor runs.
+// kernels is the suite for each kernel of the miner that this processor runs. The goals allow for processors with fewer
+// vector units than that of the manual.
 func kernels() suite {
 	kernel := func(name string, least float64) row {
 		return row{
@@ -10,5 +11,5 @@ func kernels() suite {
 			result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: least, needs: name,
 		}
 	}
-	return suite{"./miner", eachKernel, "1s", []row{kernel("AVX2", 4), kernel("SHA", 5), kernel("AVX-512", 12)}}
+	return suite{"./miner", eachKernel, "1s", []row{kernel("AVX2", 4), kernel("SHA", 5), kernel("AVX512", 12)}}
 }
