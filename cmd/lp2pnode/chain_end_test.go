@@ -55,7 +55,7 @@ func TestValidatorsEndTheirLedger(t *testing.T) {
 	d.want("chain end test --key minor", exitSuccess, "^You have voted to end test: 1 of 3")
 	d.want("validator list", exitSuccess, "Proposal to end the ledger: 1 of 3")
 	d.want("status", exitSuccess, "a vote waits for this node's operator, to end the ledger.*lp2pnode chain end NAME")
-	d.want("doctor", exitFailure, `problem +a vote to end the ledger is open, and never expires: 1 of 3[^\n]*\n`+
+	d.want("doctor", exitFailure, `problem +a vote to end the ledger is open, and has no time limit: 1 of 3[^\n]*\n`+
 		`[^\n]*if you agree, run lp2pnode chain end NAME[^\n]*lp2pnode validator withdraw[^\n]*\n[^v]`) // No line of votes follows.
 	d.want("doctor --json", exitFailure, `"ok": false,\s*"found": "a vote to end the ledger is open.*"ok": true,\s*"found": "a vote waits for this node's operator`)
 	d.want("validator withdraw --key minor", exitSuccess, "You have withdrawn your vote to end the ledger")

@@ -75,7 +75,7 @@ func (c *checker) checkVotesToEnd(ctx context.Context) (results []Result) {
 		if ballot.HasCast(v, chain.Address(c.status.PeerID), p.Ballot) {
 			fix = "unless the ledger should end now, take your vote back with lp2pnode validator withdraw --data-dir " + c.nodeDirArgument()
 		}
-		results = append(results, problem(fix, "a vote to end the ledger is open, and never expires: %s", job.Count(p.Ballot, v, nil)))
+		results = append(results, problem(fix, "a vote to end the ledger is open, and has no time limit: %s", job.Count(p.Ballot, v, nil)))
 	}
 	return results
 }
