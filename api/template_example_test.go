@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -128,6 +129,13 @@ func TestExampleMinerExplainsARefusalInOneLine(t *testing.T) {
 	cfg := toyConfig()
 	cfg.CheckHeader = func(chain.Header) error { return errors.New("a block needs a sensor's reading") }
 	url, _ := serve(t, openNode(t, cfg))
+	tokenFile := func(text string) []string {
+		path := filepath.Join(t.TempDir(), "api.token")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return []string{"--token-file", path}
+	}
 	for _, row := range []struct {
 		url, secret string
 		args        []string
@@ -135,6 +143,9 @@ func TestExampleMinerExplainsARefusalInOneLine(t *testing.T) {
 	}{
 		{url, adminToken, nil, "a block needs a sensor's reading"},
 		{url, "", nil, "--token-file"},
+		{url, "", tokenFile("\uFEFF" + adminToken + "\r\n"), "a sensor's reading"},
+		{url, "", tokenFile("\xfe\xff\x00" + strings.Join(strings.Split(adminToken, ""), "\x00")), "a sensor's reading"},
+		{url, "", tokenFile("\n"), "does not contain a token"},
 		{url, "wrong", nil, "status 401: wrong token"},
 		{url, adminToken, []string{"--data", "\xff"}, "status 422: query.data: want a note in UTF-8"},
 		{url + "/elsewhere", adminToken, nil, "check the URL"},
