@@ -57,8 +57,8 @@ func TestLostPeerIsDialledAgain(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			key := newKey(t)
-			a, b := newHost(t, newKey(t), "0"), newHost(t, key, "0")
-			port := portOf(t, b)
+			port := testenv.FreePort()
+			a, b := newHost(t, newKey(t), "0"), newHost(t, key, port)
 			f := start(t, a, row.config(t, a, b))
 			await(t, "the first connection", func() bool { return connected(a, b)() && f.HasPeers() })
 			if err := b.Close(); err != nil {
@@ -101,8 +101,8 @@ func TestEntryWithoutIDFindsPeerOnEveryTransport(t *testing.T) {
 
 func TestEntryWithoutIDFollowsNodeThatAnswers(t *testing.T) {
 	t.Parallel()
-	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
-	port := portOf(t, b)
+	port := testenv.FreePort()
+	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), port)
 	f := start(t, a, Config{Entries: entries(t, entryWithoutID(t, b))})
 	await(t, "a connection", func() bool { return connected(a, b)() && f.Configured(b.ID()) })
 	if err := b.Close(); err != nil {
@@ -128,8 +128,8 @@ func TestNamedPeerIsNotReplacedByAnother(t *testing.T) {
 func TestRememberedPeerIsFoundWithNewIdentity(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
-	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
-	port := portOf(t, b)
+	port := testenv.FreePort()
+	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), port)
 	f := start(t, a, Config{Entries: entries(t, entryWithID(t, b)), FS: disk, Path: "peers.json"})
 	await(t, "a connection", func() bool { return connected(a, b)() })
 	f.stop()

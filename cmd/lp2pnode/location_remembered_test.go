@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -31,9 +31,7 @@ func (d *desk) remember(dir string) {
 // newHomeWithAStoppedLedger is newHome with a ledger in ~/union. Both chains have a key, and no node runs.
 func newHomeWithAStoppedLedger(t *testing.T) (d *desk, usual, ledger string) {
 	d, usual = newHome(t)
-	stopped := httptest.NewServer(nil)
-	stopped.Close()
-	d.env = append(d.env, "LP2P_API="+stopped.Listener.Addr().String())
+	d.env = append(d.env, "LP2P_API="+testenv.FreeAddress())
 	ledger = filepath.Join(d.dir, "union")
 	putChain(t, ledger, "union")
 	addKey(t, usual, "default", keys.Generate())

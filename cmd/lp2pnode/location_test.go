@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -209,9 +210,7 @@ func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
 
 func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
 	d, usual := newHome(t)
-	stopped := httptest.NewServer(nil)
-	stopped.Close()
-	d.env = append(d.env, "LP2P_API="+stopped.URL)
+	d.env = append(d.env, "LP2P_API=http://"+testenv.FreeAddress())
 	d.want("status", exitFailure, "; start one with `lp2pnode`, or name another with --api\n$")
 
 	putChain(t, usual+"-union", "union")
@@ -220,9 +219,7 @@ func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
 
 func TestErrorAboutKeysNamesAStoppedChainThatHasSome(t *testing.T) {
 	d, usual := newHome(t)
-	stopped := httptest.NewServer(nil)
-	stopped.Close()
-	d.env = append(d.env, "LP2P_API="+stopped.URL)
+	d.env = append(d.env, "LP2P_API=http://"+testenv.FreeAddress())
 	addKey(t, usual, "alice", keys.Generate())
 	addKey(t, usual, "miner", keys.Generate())
 	putChain(t, usual+"-union", "union")

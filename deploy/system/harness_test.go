@@ -11,12 +11,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -43,7 +45,14 @@ func newProcess(t testing.TB, name, dir string, args ...string) *process {
 // run starts the process. It can be called again after Stop or Kill.
 func (p *process) run() {
 	p.t.Helper()
+	// Some tests keep a node's addresses for its restart, so the system must not hand them out meanwhile.
+	given := p.Args
+	p.Args = append([]string{"--api", testenv.FreeAddress()}, given...)
+	if !slices.Contains(given, "--listen") {
+		p.Args = append(p.Args, "--listen", "/ip4/127.0.0.1/tcp/"+testenv.FreePort())
+	}
 	p.Start(p.t)
+	p.Args = given
 }
 
 // stopAndVerify stops the node and verifies its chain.

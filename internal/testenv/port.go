@@ -8,11 +8,12 @@ import (
 )
 
 // The ports lie below those that systems hand out to connections and to listeners on port 0. A process claims a
-// block of them by listening on its first port until it ends, so that tests of other packages keep away.
+// block of them by listening on its first port, so that tests of other packages keep away.
 const (
 	firstPort     = 12_000
 	portsPerBlock = 50
 	portBlocks    = 320
+	maxClaims     = portBlocks / 2 // A process that needs more has long finished with its first ports.
 )
 
 var ports struct {
@@ -45,6 +46,10 @@ func FreePort() string {
 func FreeAddress() string { return "127.0.0.1:" + FreePort() }
 
 func claimBlock() {
+	if len(ports.claims) == maxClaims {
+		_ = ports.claims[0].Close() // Nobody has connected.
+		ports.claims = ports.claims[1:]
+	}
 	for _, block := range rand.Perm(portBlocks) {
 		first := firstPort + block*portsPerBlock
 		if claim, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(first)); err == nil {
