@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -95,12 +96,14 @@ func (d *driver) giveUpRefused(ctx context.Context, txs []*chain.Transaction, er
 // behindGap returns the records of the outbox that follow a nonce which was given up, the latest for each nonce. They
 // have been reported as pending, and the key's next transaction may come days later, when the mempool has expired them.
 // So they keep their nonces whatever their age, and the node gets them again before their gap is filled.
-func (d *driver) behindGap() (txs []*chain.Transaction) {
+func (d *driver) behindGap() []*chain.Transaction {
 	if hasValidators(d.rules) {
 		return nil
 	}
-	unused := d.account.NextNonce
-	entries := d.box.Entries()
+	return recordsBehindGap(d.box.Entries(), d.account.NextNonce)
+}
+
+func recordsBehindGap(entries []outbox.Entry, unused uint64) (txs []*chain.Transaction) {
 	for i, e := range entries {
 		isLatest := i == len(entries)-1 || entries[i+1].Nonce != e.Nonce
 		if e.Nonce == unused {

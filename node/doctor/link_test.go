@@ -66,4 +66,7 @@ func TestAbsentPeersCanBeToldApart(t *testing.T) {
 	if got := strings.Join(names, ", "); got != "desk a, desk b, door, /dns4/d/tcp/1, e" {
 		t.Error(got)
 	}
+	if _, names = c.identifyMissing([]client.MissingPeer{{Address: "/ip6/::1"}}); names[0] != "/ip6/::1" {
+		t.Errorf("a lone peer without an ID is %q", names[0])
+	}
 }
