@@ -149,6 +149,8 @@ func TestPageSaysWhyItsNodeIsCutOff(t *testing.T) {
 	b.awaitText("#health b", "This node is cut off from its network")
 	b.openDetails()
 	b.awaitText("#health .cutoff", "because it has no peers")
+	b.awaitText("main td summary", "connection refused")
+	eval[bool](b, `document.querySelector("main td details").open = true`)
 	b.awaitText("main", "/ip4/127.0.0.1/tcp/1: connection refused")
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)
