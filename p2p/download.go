@@ -26,8 +26,11 @@ func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.
 		var received atomic.Int64
 		want := downloads.Want{Kind: downloads.Blocks, Peer: p.ID, Keys: asked, IsSlow: c.IsSlow(p.ID)}
 		want.IsVouchedFor = !wasStored && (c.n.isKnown(p.ID) || ctx.Value(votedKey{}) != nil)
-		// The block that is arriving decides, because it may be far larger than the missing ones after it.
-		want.IsNeedless = func() bool { return !wasStored && c.n.has(asked[min(int(received.Load()), len(asked)-1)]) }
+		want.IsNeedless = func() bool {
+			last := len(asked) - 1
+			arriving := asked[min(int(received.Load()), last)]
+			return !wasStored && (c.n.has(asked[last]) || c.hasLargeBlock(arriving))
+		}
 		err := c.download(ctx, want, p.Conn, blocksRequest{Hashes: asked, Type: "blocks"}, len(asked), func(line []byte) error {
 			hashes = hashes[1:]
 			received.Add(1)
@@ -50,6 +53,17 @@ func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.
 			return c.takeArrived(hashes, take)
 		}
 	}
+}
+
+// hasLargeBlock reports whether a block is stored, and so large that a new request for the blocks after it costs less than
+// receiving it again.
+func (c client) hasLargeBlock(hash chain.Hash) bool {
+	const large = 64 << 10
+	if !c.n.has(hash) {
+		return false
+	}
+	raw, _ := c.n.gossip.rawBlock(hash) // After an error, the download goes on.
+	return len(raw) > large
 }
 
 // awaitBlock gives the download that has won the time to check and store a block.
