@@ -118,7 +118,7 @@ func TestNoCommandTakesAnotherChainForThatOfTheNamedDirectory(t *testing.T) {
 		shows[line] = "no node with an API uses"
 	}
 	values := strings.NewReplacer("PEER", d.node.ID(), "HASH", id, "@", d.dir+string(filepath.Separator))
-	root := commandTree()
+	root := newRoot(newCLI(nil, nil, nil, nil))
 	tried := map[*cobra.Command]bool{}
 	for line, want := range shows {
 		args := strings.Fields(line)
