@@ -139,7 +139,7 @@ func TestNewKeyGoesToTheChainThatTheCommandNames(t *testing.T) {
 	d.want("key new alice --no-passphrase", exitSuccess, "^Using chain union in .*"+regexp.QuoteMeta(filepath.Join(ledger, "keys", "alice.json")))
 	d.want("chain rollback 0", exitUsage, "several to choose from")
 
-	if os.Chown(ledger, 65534, 65534) == nil { // as root, which can still read the keys
+	if os.Chown(ledger, os.Getuid()+1, -1) == nil { // as root, which can still read the keys
 		d.want("account default", exitUsage, "^Using chain union at http.*nor the name of a key")
 	}
 }
