@@ -74,6 +74,36 @@ func TestATableThatIsNotAbridgedKeepsEverything(t *testing.T) {
 	}
 }
 
+func TestATableThatPrefersWholeValuesAbridgesThemOnlyToFit(t *testing.T) {
+	const abridged = "\nPEER       STATE\n…oaMtimQ5  ok\n"
+	for _, c := range []struct {
+		prefersWhole bool
+		width        int
+		want         string
+	}{
+		{true, 59, "\nPEER" + spaces(50) + "STATE\n" + peer + "  ok\n"},
+		{true, 58, abridged},
+		{false, 59, abridged},
+	} {
+		table := Table{Headings: []string{"PEER", "STATE"}, IsAbridged: true, PrefersWhole: c.prefersWhole}
+		if got := written(t, table, c.width, row(peer, "ok")); got != c.want {
+			t.Errorf("%+v at %d columns: want%s\ngot%s", table, c.width, c.want, got)
+		}
+	}
+}
+
+func TestAnEmptyTableShowsOnlyHeadingsThatFit(t *testing.T) {
+	table := Table{Headings: []string{"PEER", "STATE"}}
+	for width, want := range map[int]string{0: "\nPEER  STATE\n", 11: "\nPEER  STATE\n", 10: "\n"} {
+		if got := written(t, table, width); got != want {
+			t.Errorf("%d columns: want %q, got %q", width, want, got)
+		}
+	}
+	if got := written(t, Table{}, 80); got != "\n" {
+		t.Errorf("want nothing without headings, got %q", got)
+	}
+}
+
 func TestAWholeCellIsNeverWrapped(t *testing.T) {
 	const path = "/home/anna maria/my files/a long name"
 	cells := []Cell{{Text: "union"}, {Text: path, IsWhole: true}}
