@@ -7,7 +7,8 @@
 // Of two downloads of the same thing that have both run for two seconds, the one with fewer bytes gives way, unless it
 // is more than twice as fast. All blocks from one peer count as the same thing, since they share a connection and
 // often their transactions. A block that finality has ruled out counts as the same thing as any other, since its
-// transactions come again in a later one. Transactions compete with every other download, and give way to blocks.
+// transactions come again in a later one. Transactions compete with every other download, and give way to blocks. While
+// the node's own link is full, even fast ones give way to a block that is vouched for, unless their peer has done so lately.
 //
 // A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of their joint speed.
 // Downloads over a fast link end before any of this applies. Giving way wastes little, since package peerlink keeps
@@ -84,6 +85,9 @@ func (w Want) competesWith(other Want) bool {
 
 // Table holds the running downloads of a node. Its zero value is ready, and it is safe for concurrent use.
 type Table struct {
+	// IsOwnLinkFull reports whether round trips show a queue on the node's own link. It may be nil, and is set before any use.
+	IsOwnLinkFull func() bool
+
 	mu      sync.Mutex
 	running []*Download     // guarded by mu, and so are their fields; oldest first
 	losses  map[loser]*loss // guarded by mu
@@ -149,15 +153,11 @@ func (t *Table) mustWait(want Want, now time.Time) bool {
 	if slices.ContainsFunc(t.running, holdsConnection) {
 		return true
 	}
-	lost, ok := t.losses[loser{want.Peer, want.Kind}]
-	if !ok {
+	lost, leftovers := t.recentLoss(want, now)
+	if lost == nil {
 		return false
 	}
 	since := now.Sub(lost.at)
-	leftovers := time.Duration(float64(len(t.losses)*leftover) / max(lost.rate, transfer.Floor) * float64(time.Second))
-	if since >= min(max(20*leftovers, shortestWait), longestWait) {
-		return false
-	}
 	mustWait := false
 	for _, d := range t.running {
 		if !want.competesWith(d.want) || !d.isAheadOf(want, 0) {
@@ -175,6 +175,20 @@ func (t *Table) mustWait(want Want, now time.Time) bool {
 		t.load.addSender(want.Peer)
 	}
 	return mustWait
+}
+
+// recentLoss returns the loss that still counts for a download's peer and kind, or nil. It also returns how long the
+// leftovers of all losers take on the link. The caller holds mu.
+func (t *Table) recentLoss(want Want, now time.Time) (lost *loss, leftovers time.Duration) {
+	lost, ok := t.losses[loser{want.Peer, want.Kind}]
+	if !ok {
+		return nil, 0
+	}
+	leftovers = time.Duration(float64(len(t.losses)*leftover) / max(lost.rate, transfer.Floor) * float64(time.Second))
+	if now.Sub(lost.at) >= min(max(20*leftovers, shortestWait), longestWait) {
+		return nil, 0
+	}
+	return lost, leftovers
 }
 
 // isCrowded reports whether a download over a slow link would be the second trial at a time. Several would starve each
@@ -221,6 +235,7 @@ func (d *Download) check() {
 	isNeedless := d.want.IsNeedless != nil && d.want.IsNeedless()
 	isRuledOut := d.want.IsRuledOut != nil && d.want.IsRuledOut()
 	t := d.table
+	mayHoldUp := d.want.Kind == Transactions && t.IsOwnLinkFull != nil && t.IsOwnLinkFull()
 	t.mu.Lock()
 	if !slices.Contains(t.running, d) {
 		t.mu.Unlock()
@@ -228,6 +243,9 @@ func (d *Download) check() {
 	}
 	now := time.Now()
 	winner := t.winnerOver(d, isRuledOut, now)
+	if winner == nil && mayHoldUp {
+		winner = t.blockHeldUpBy(d, now)
+	}
 	if winner != nil && winner.want.Peer != d.want.Peer {
 		t.noteLoss(loser{d.want.Peer, d.want.Kind}, winner.rate(now)+d.rate(now), now)
 	}
@@ -255,6 +273,21 @@ func (t *Table) winnerOver(d *Download, isRuledOut bool, now time.Time) *Downloa
 			continue
 		}
 		if other.isAheadOf(d.want, d.bytes) && other.rate(now) >= d.rate(now)/2 {
+			return other
+		}
+	}
+	return nil
+}
+
+// blockHeldUpBy returns a block to which transactions on a full link give way however fast they are, or nil. A burst fills
+// the queue before its block comes, so the block's speed beside it says nothing about its peer. After any recent loss, speed
+// counts again, because a peer that is really slow must not keep out the transactions of the others. The caller holds mu.
+func (t *Table) blockHeldUpBy(d *Download, now time.Time) *Download {
+	if lost, _ := t.recentLoss(d.want, now); lost != nil || d.bytes == 0 {
+		return nil
+	}
+	for _, other := range t.running {
+		if other.want.IsVouchedFor && other.bytes > 0 && now.Sub(other.began) >= Trial {
 			return other
 		}
 	}

@@ -87,6 +87,69 @@ func TestWhichDownloadGivesWay(t *testing.T) {
 	}
 }
 
+func vouchedBlock(from peer.ID) Want {
+	want := block(from, 1)
+	want.IsVouchedFor = true
+	return want
+}
+
+func TestFastTransactionsGiveWayOnlyToABlockThatTheyHoldUp(t *testing.T) {
+	transactions := Want{Kind: Transactions, Peer: "a"}
+	for _, c := range []struct {
+		name                  string
+		isFull                bool
+		first, second         Want
+		firstRate, secondRate int64
+		want                  bool
+	}{
+		{"on a full link", true, transactions, vouchedBlock("b"), 10_000, 1000, true},
+		{"on a link with room", false, transactions, vouchedBlock("b"), 10_000, 1000, false},
+		{"a stranger's block", true, transactions, block("b", 1), 10_000, 1000, false},
+		{"a withheld block", true, transactions, vouchedBlock("b"), 10_000, 0, false},
+		{"no transactions have arrived", true, transactions, vouchedBlock("b"), 0, 1000, false},
+		{"a block instead of transactions", true, block("a", 2), vouchedBlock("b"), 10_000, 1000, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table := &Table{IsOwnLinkFull: func() bool { return c.isFull }}
+				first := begin(t, table, c.first, c.firstRate)
+				time.Sleep(Trial)
+				begin(t, table, c.second, c.secondRate)
+				time.Sleep(Trial / 2)
+				if first.gaveWay.Load() {
+					t.Fatal("the first download has given way during the block's trial")
+				}
+				time.Sleep(Trial)
+				if got := first.gaveWay.Load(); got != c.want {
+					t.Errorf("the first download has given way: %t, want %t", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestSlowBlockInterruptsTransactionsOnlyNowAndThen(t *testing.T) {
+	// The slower the link, the more an interruption costs.
+	for rate, interval := range map[int64]time.Duration{100_000: 2 * time.Minute, 2000: 4 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			table := &Table{IsOwnLinkFull: func() bool { return true }}
+			transactions := Want{Kind: Transactions, Peer: "a"}
+			begin(t, table, vouchedBlock("b"), 100)
+			begin(t, table, transactions, rate)
+			time.Sleep(30 * time.Second)
+			again := begin(t, table, transactions, rate)
+			time.Sleep(interval - time.Minute)
+			if again.gaveWay.Load() {
+				t.Fatalf("at %d bytes a second, the transactions have given way again too soon", rate)
+			}
+			time.Sleep(time.Minute)
+			if !again.gaveWay.Load() {
+				t.Errorf("at %d bytes a second, want them to give way again after about %v", rate, interval)
+			}
+		})
+	}
+}
+
 func TestOnlyALateBlockThatIsVouchedForIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &Table{}
