@@ -301,7 +301,7 @@ func (f *follower) peerEvents() (events []client.Message) {
 	for _, p := range known {
 		info := peerInfo(p)
 		info.FoundBy = wiring.Of(network).FoundBy(p)
-		info.Announced = wiring.Of(network).WasAnnounced(p.ID)
+		info.SeenByMDNS = wiring.Of(network).WasAnnounced(p.ID)
 		now[p.ID] = peerSummary{info.State, info.Since, info.Reason}
 		if f.peers[p.ID] != now[p.ID] {
 			events = append(events, newEvent(client.EventPeer, info))

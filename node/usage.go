@@ -32,7 +32,7 @@ type Usage struct {
 	DaysLeft      float64            // until the node has to stop writing; +Inf if nothing grows, or if the free space is unknown
 	Organisations map[string]float64 // each one's part of the recent records; nil on a chain without organisations
 	Pace          time.Duration      // Config.Pace
-	GrowthUnknown bool               // the node has not measured an hour of the chain yet, so GrowthPerDay may be far too low
+	GrowthUnknown bool               // the node has not measured an hour of the chain yet, so GrowthPerDay may be far too low, and DaysLeft far too high
 }
 
 // Usage returns the size and growth of the store. Run measures the growth in the background. Only the first call may

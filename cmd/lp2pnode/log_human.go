@@ -146,7 +146,7 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	e := screen.Event{At: r.Time}
 	if sentence, isFrequent := sentences[r.Message]; isFrequent {
-		values["found"] = foundText(values["found_by"], values["announced"] == "true")
+		values["found"] = foundText(values["found_by"], values["seen_by_mdns"] == "true")
 		values["why"] = reasonText(values["reason"], values["detail"])
 		e.Colour = sentence.colour
 		e.Columns = fillIn(sentence.text, values)

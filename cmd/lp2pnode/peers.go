@@ -84,7 +84,7 @@ func printPeers(out *printer, peers []client.Peer) {
 }
 
 func foundCell(p client.Peer) string {
-	return cmp.Or(strings.TrimPrefix(foundText(p.FoundBy, p.Announced), "found "), "-")
+	return cmp.Or(strings.TrimPrefix(foundText(p.FoundBy, p.SeenByMDNS), "found "), "-")
 }
 
 // peerReason says why a peer left, was refused, was penalized or is not asked for blocks.

@@ -32,7 +32,7 @@ func healthyMiner() *client.Status {
 		Store:     &client.StoreUsage{Bytes: 9000, GrowthPerDay: 44_000, GrowthUnknown: true},
 		Notes:     []client.Check{{Name: "mining", Detail: strings.Repeat("word ", 22), Fix: strings.Repeat("word ", 30)}},
 		BlocksTopic: &client.TopicCounts{
-			Accept: 1001, Reject: 2, Dropped: 3, DroppedAfterRelay: 1, LastDrop: &client.Drop{Reason: "balance", At: time.Now()},
+			Accept: 1001, Reject: 2, Dropped: 3, DroppedAfterRelay: 1, LastDrop: &client.DroppedBlock{Reason: "balance", At: time.Now()},
 			LastRejection: &client.Rejection{Rule: "hash", Peer: somePeer, Agent: "lp2pnode/1 mallory", At: time.Now()},
 		},
 	}
@@ -79,8 +79,8 @@ func TestEachPeerAppearsOnceOnATerminal(t *testing.T) {
 	since := time.Now().Add(-50 * time.Hour)
 	peers := []client.Peer{
 		{ID: "A", State: client.PeerConnected, Agent: "x desk-19", FoundBy: "inbound", Events: []client.PeerEvent{{Event: "disconnected"}}},
-		{ID: "B", State: client.PeerConnected, Agent: "x desk-2", FoundBy: "inbound", Announced: true},
-		{ID: "C", State: client.PeerConnected, Agent: "x desk-3", FoundBy: "bootstrap", Announced: true},
+		{ID: "B", State: client.PeerConnected, Agent: "x desk-2", FoundBy: "inbound", SeenByMDNS: true},
+		{ID: "C", State: client.PeerConnected, Agent: "x desk-3", FoundBy: "bootstrap", SeenByMDNS: true},
 		{ID: "D", State: client.PeerDisconnected, Agent: "x desk-4", Reason: "closed", Detail: "read pulse: i/o timeout"},
 		{ID: "E", State: client.PeerConnected, Agent: "x desk-5", Events: []client.PeerEvent{{Event: "dropped", Reason: "signed", At: since}}},
 		{ID: "F", State: client.PeerConnected, Agent: "x desk-6", Events: []client.PeerEvent{{Event: "penalized", Reason: "bad block", At: since}}},

@@ -35,7 +35,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   transactions?: RevertedTransaction[]}} Reorg
  * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
  *   direction?: string, transport?: string, agent?: string, height: number, tip?: string, work?: string,
- *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string, announced?: boolean,
+ *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string, seen_by_mdns?: boolean,
  *   events?: {event: string, reason: string, detail?: string, at: string, times: number}[]}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,

@@ -24,7 +24,7 @@ const FOUND_BY = /** @type {Record<string, string>} */ ({
  * Returns how this node has found a peer, or "" if the node does not tell.
  * @param {Peer} p
  */
-export function howFound({ found_by: source = "", announced }) {
+export function howFound({ found_by: source = "", seen_by_mdns: announced }) {
   if (source === "inbound" && announced) return FOUND_BY.mdns; // Which of two neighbours dials first is a matter of chance.
   return FOUND_BY[source] ?? source;
 }

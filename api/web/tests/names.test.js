@@ -53,7 +53,7 @@ test("a name gets the end of its id only if it collides or imitates an id", () =
 test("a peer says how it was found", () => {
   const found = ["mdns", "bootstrap", "peer", "book", "inbound", undefined].map((found_by) => howFound(/** @type {any} */ ({ found_by })));
   assert.deepEqual(found, ["by mDNS", "by --bootstrap", "through another peer", "in the peer book", "it dialled first", ""]);
-  const announced = ["inbound", "bootstrap"].map((found_by) => howFound(/** @type {any} */ ({ found_by, announced: true })));
+  const announced = ["inbound", "bootstrap"].map((found_by) => howFound(/** @type {any} */ ({ found_by, seen_by_mdns: true })));
   assert.deepEqual(announced, ["by mDNS", "by --bootstrap"]);
 });
 
