@@ -153,6 +153,8 @@ type rotation struct {
 	pattern string // that the user has to give
 	rotate  func(*disk)
 
+	truncates bool // The log is emptied in place, which the follower warns of.
+
 	dated, followed string // the layout of the names of a program without a fixed one, and their pattern
 }
 
@@ -181,7 +183,7 @@ var rotations = []rotation{
 		d.shift("old/app.log.%d")
 		d.pack(d.replace("old/app.log.1"), true)
 	}},
-	{name: "logrotate with copytruncate", rotate: func(d *disk) {
+	{name: "logrotate with copytruncate", truncates: true, rotate: func(d *disk) {
 		d.shift("app.log.%d")
 		old := d.present()
 		old.path += ".1"

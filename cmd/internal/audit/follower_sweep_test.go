@@ -230,7 +230,12 @@ func (s *followed) check() (lost bool) {
 		lost = lost || reasons[i] == "lost"
 	}
 	want(s.t, next, len(logs))
-	if isAllKept := len(s.files) <= s.keep; isAllKept && (lost || len(s.warnings) > 0) || lost && len(s.warnings) == 0 {
+	// The warning of a truncation concerns the scheme, so it neither shows a loss nor explains a restart.
+	others := slices.DeleteFunc(slices.Clone(s.warnings), func(warning string) bool { return strings.Contains(warning, " was truncated or rewritten in place") })
+	if !s.scheme.truncates && len(others) < len(s.warnings) {
+		s.t.Error("want no warning of a truncation")
+	}
+	if isAllKept := len(s.files) <= s.keep; isAllKept && (lost || len(others) > 0) || lost && len(others) == 0 {
 		s.t.Errorf("want a restart only after a loss, and with a warning, got %v", reasons)
 	}
 	return lost
