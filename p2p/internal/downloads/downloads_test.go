@@ -128,6 +128,18 @@ func TestFastTransactionsGiveWayOnlyToABlockThatTheyHoldUp(t *testing.T) {
 	}
 }
 
+func TestTransactionsOnAFullLinkGiveWayToAnyBlockThatKeepsPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &Table{IsOwnLinkFull: func() bool { return true }}
+		transactions := begin(t, table, Want{Kind: Transactions, Peer: "a"}, 10_000)
+		begin(t, table, block("b", 1), 10_000)
+		time.Sleep(2 * Trial)
+		if !transactions.gaveWay.Load() {
+			t.Error("want the transactions to give way, although nobody vouches for the block")
+		}
+	})
+}
+
 func TestSlowBlockInterruptsTransactionsOnlyNowAndThen(t *testing.T) {
 	// The slower the link, the more an interruption costs.
 	for rate, interval := range map[int64]time.Duration{100_000: 2 * time.Minute, 2000: 4 * time.Minute} {
