@@ -4,6 +4,7 @@
 has() { command -v "$1" >/dev/null; }
 has_python_module() { { python3 -c "import $1" || /usr/bin/python3 -c "import $1"; } 2>/dev/null; }
 has_postgres() { compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; }
+has_wine_preloader() { [ -n "$(find /usr/lib/wine /usr/lib/*/wine -name 'wine*-preloader' 2>/dev/null)" ]; }
 has_material_theme() { [ -d /usr/share/mkdocs/themes/material ] || has_python_module material; }
 
 # install_package PACKAGE: tries to install a Debian package, if this user may.
@@ -108,6 +109,9 @@ tools_for_long_tiers() {
 	need certutil libnss3-tools
 	need jarsigner default-jdk-headless
 	need wine
+	# Without the preloader, Linux at times puts the heap at an address that Wine needs, and Wine ends
+	# with "failed to map the shared user data".
+	need_package wine64-preloader has_wine_preloader
 	need x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64
 	need qemu-x86_64 qemu-user
 	witness_tools

@@ -111,7 +111,8 @@ func (m *machine) useWine() {
 	m.runner = []string{m.need("wine", "wine")}
 	server, linker := m.need("wineserver", "wine"), m.need("x86_64-w64-mingw32-ld", "binutils-mingw-w64-x86-64")
 	prefix := m.t.TempDir()
-	m.set("WINEPREFIX="+prefix, "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=") // no downloads
+	// Wine reports only its errors of memory, such as the rare failure to start without its preloader (see .ci/tools.sh).
+	m.set("WINEPREFIX="+prefix, "WINEDEBUG=-all,err+virtual", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=") // no downloads
 	tool := func(line ...string) error {
 		cmd := exec.Command(line[0], line[1:]...) // without pipes, which the services of Wine would keep open
 		cmd.Dir, cmd.Env = m.dir, m.env
