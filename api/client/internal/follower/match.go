@@ -121,7 +121,12 @@ func asPresent(f listed, plainPaths []string) presentLog {
 }
 
 // sortMatches is sortByAge for a pattern. It moves a file with a wrong date in the future before those that have followed it.
-func sortMatches(files []listed) {
+// Among files with the same time, the one with the reused name is the newest. The names alone do not show that, because some
+// programs go on from app.log to app.log.1.
+func sortMatches(files []listed, reused string) {
+	if i := slices.IndexFunc(files, func(f listed) bool { return filepath.Base(f.path) == reused }); i >= 0 {
+		copy(files[i:], slices.Concat(files[i+1:], files[i:i+1]))
+	}
 	sortByAge(files)
 	for i := 1; i < len(files); i++ {
 		if !files[i-1].ModTime().After(files[i].ModTime()) || !isDatedAhead(files[i]) {

@@ -19,6 +19,7 @@ type naming struct {
 	Dirs   []string        `json:"dirs,omitzero"`   // others to which the log was rotated
 	Shapes []logname.Shape `json:"shapes,omitzero"` // of the names under which the follower has found its file
 	Glob   string          `json:"glob,omitzero"`   // of the user; it replaces the other rules
+	Reused string          `json:"reused,omitzero"` // the name under which the program of a pattern writes each file before it is renamed
 
 	pattern string // the resolved form of Log if that is a pattern, and otherwise ""; it replaces the other rules too
 }
@@ -37,6 +38,14 @@ func remember[T comparable](list []T, v T) []T {
 		return slices.Delete(list, 1, 2)
 	}
 	return list
+}
+
+// learnRename notes that the present file of a pattern has got another name. The shortest former name counts, because
+// logrotate renames app.log.1 too.
+func (n *naming) learnRename(from, to string) {
+	if name := baseOf(from); name != baseOf(to) && (n.Reused == "" || len(name) < len(n.Reused)) {
+		n.Reused = name
+	}
 }
 
 // directories returns where rotated files may be, without those of Glob.

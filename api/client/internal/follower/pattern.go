@@ -38,17 +38,17 @@ func currentFile(logFile, receiptFile string) string {
 		return logFile
 	}
 	files, _ := n.list("", resolveDir(receiptFile)) // a scan returns the error
-	return newest(files.rotated, nil)
+	return newest(files.rotated, n)
 }
 
 // newest returns the path of the last uncompressed match that is no stray by its name. It returns "" if there is none, or
 // if a compressed one has a later name. A later time says nothing, because the compression may have set it.
-func newest(matches []listed, plainPaths []string) string {
+func newest(matches []listed, n naming) string {
 	files := withoutCopies(matches)
-	sortMatches(files)
+	sortMatches(files, n.Reused)
 	last := -1
 	for i, f := range files {
-		isStray := last >= 0 && classify(matchOf(f), asPresent(files[last], plainPaths)) == stray
+		isStray := last >= 0 && classify(matchOf(f), asPresent(files[last], n.Paths)) == stray
 		if f.path == logname.Uncompressed(f.path) && !isStray {
 			last = i
 		}
@@ -69,7 +69,7 @@ func (c *catalog) currentMatch() string {
 		return ""
 	}
 	isStray := func(f listed) bool { _, found := c.strays[f.path]; return found }
-	return newest(slices.DeleteFunc(slices.Clone(c.files.rotated), isStray), c.names.Paths)
+	return newest(slices.DeleteFunc(slices.Clone(c.files.rotated), isStray), c.names)
 }
 
 func (c *catalog) followsPattern() bool { return c.names.pattern != "" }

@@ -122,6 +122,59 @@ func TestAPatternIsFollowedThroughRotationsAndAnOutage(t *testing.T) {
 	}
 }
 
+// The last line of one file and the first of the next may be written within one tick of the file system's clock.
+func TestMatchesWithEqualTimesKeepTheirOrder(t *testing.T) {
+	shift := func(d *datedLog) {
+		for _, names := range [][2]string{{"a.log.1", "a.log.2"}, {"a.log", "a.log.1"}} {
+			if err := os.Rename(d.path(names[0]), d.path(names[1])); !os.IsNotExist(err) {
+				must(0, err)
+			}
+		}
+	}
+	resumeWithEqualTimes := func(d *datedLog, names ...string) {
+		for _, name := range names {
+			must(0, os.Chtimes(d.path(name), time.Now(), time.Now()))
+		}
+		d.follow("a.log*")
+	}
+	for name, seesRotatedName := range map[string]bool{"the program renames its files": false, "the follower has read a renamed file": true} {
+		withDatedLog(t, name, func(d *datedLog) {
+			d.add("a.log", "a\n")
+			d.follow("a.log*")
+			d.stop()
+			shift(d)
+			if seesRotatedName {
+				d.follow("a.log*")
+				d.stop()
+			}
+			d.add("a.log", "b\n")
+			shift(d)
+			d.add("a.log", "c\n")
+			resumeWithEqualTimes(d, "a.log.1", "a.log")
+			d.want("a | b | c", "first rotated rotated")
+		})
+	}
+	withDatedLog(t, "a compression is no renaming", func(d *datedLog) {
+		d.add("a.log.Mon", "a\n")
+		d.follow("a.log*")
+		d.compress("a.log.Mon")
+		d.add("a.log.Sun", "b\n")
+		d.stop()
+		d.remove("a.log.Mon.gz")
+		d.add("a.log.Mon", "c\n")
+		d.add("a.log.Tue", "d\n")
+		resumeWithEqualTimes(d, "a.log.Mon", "a.log.Tue")
+		d.want("a | b | c | d", "first rotated rotated rotated")
+	})
+	withDatedLog(t, "the program goes on under the next name", func(d *datedLog) {
+		d.add("a.log", "before\n")
+		d.add("a.log.1", "a\n")
+		resumeWithEqualTimes(d, "a.log", "a.log.1")
+		d.add("a.log.1", "b\n")
+		d.want("a b", "first")
+	})
+}
+
 func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 	const pattern, before, first, second, third = "a-*.log", "a-2027-03-01.log", "a-2027-03-02.log", "a-2027-03-03.log", "a-2027-03-04.log"
 	afterTwoFiles := func(name string, test func(*datedLog)) {

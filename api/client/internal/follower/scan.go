@@ -68,7 +68,7 @@ func (c *catalog) update(ctx context.Context) error {
 		}
 	}
 	if c.followsPattern() {
-		sortMatches(files)
+		sortMatches(files, c.names.Reused)
 	} else {
 		sortByAge(files)
 	}

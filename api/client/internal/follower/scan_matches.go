@@ -45,6 +45,7 @@ func (s *scan) describePresent() presentLog {
 				p.modified = f.ModTime()
 				p.isGone = false
 				keepsName = f.path == e.Path
+				s.names.learnRename(e.Path, f.path)
 			}
 		}
 		p.isGone = p.isGone && s.own == nil
