@@ -2,6 +2,7 @@ package audit_test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -45,18 +46,26 @@ func compress(suffix, text string) string {
 // logFile is one file of a log, under all the names that it gets.
 type logFile struct {
 	path, text string // path is "" once the file is removed
+	first      string // the path under which it was begun
 	names      []string
 	unrecorded bool // the sweep has found no receipt file for it
 }
 
-// disk has the files of a log, and gives them the virtual time.
+// disk has the files of a log, and gives them the time of its program.
 type disk struct {
 	dir     string
 	log     string // the path that is followed
 	suffix  string // of the compression, or ""
 	padding int    // zeros that the program writes in advance
 	files   []*logFile
+
+	zone    *time.Location // of the program; nil is that of the follower
+	skipped time.Duration  // by which its clock is ahead of the virtual time, in which a day would take too many polls
 }
+
+func (d *disk) now() time.Time { return time.Now().Add(d.skipped).In(cmp.Or(d.zone, time.Local)) }
+
+func (d *disk) touch(path string) { must(0, os.Chtimes(path, d.now(), d.now())) }
 
 func (d *disk) present() *logFile { return d.files[len(d.files)-1] }
 
@@ -71,15 +80,15 @@ func (d *disk) create(name string) {
 	path := filepath.Join(d.dir, name)
 	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
 	must(0, os.WriteFile(path, make([]byte, d.padding), 0o600))
-	touch(path)
-	d.files = append(d.files, &logFile{path: path})
+	d.touch(path)
+	d.files = append(d.files, &logFile{path: path, first: path})
 }
 
 func (d *disk) append(f *logFile, text string) {
 	file := must(os.OpenFile(f.path, os.O_WRONLY, 0))
 	must(file.WriteAt([]byte(text), int64(len(f.text))))
 	must(0, file.Close())
-	touch(f.path)
+	d.touch(f.path)
 	f.text += text
 }
 
@@ -106,7 +115,7 @@ func (d *disk) pack(f *logFile, keepTime bool) {
 	logtest.AppendTo(path, packed[:len(packed)/2])
 	logtest.Pass(300 * time.Millisecond)
 	logtest.AppendTo(path, packed[len(packed)/2:])
-	if touch(path); keepTime {
+	if d.touch(path); keepTime {
 		must(0, os.Chtimes(path, modified, modified))
 	}
 	must(0, os.Remove(f.path))
@@ -156,7 +165,16 @@ type rotation struct {
 	truncates bool // The log is emptied in place, which the follower warns of.
 
 	dated, followed string // the layout of the names of a program without a fixed one, and their pattern
+
+	// An ordinary setup names its files by the clock of its program, which skips so much time before each rotation.
+	interval   time.Duration
+	packsLater bool   // A closed file is compressed only after the first lines of the next one.
+	limit      string // the case in docs/limits.md that excuses its faults, or ""
+
+	limitsOnlyAudits bool // The follower has to be faultless all the same.
 }
+
+func (s rotation) isOrdinarySetup() bool { return s.interval > 0 }
 
 // datedFiles is the rotation of a program that begins a file with the next date.
 func datedFiles(name, layout, pattern string) rotation {
@@ -168,7 +186,7 @@ func datedFiles(name, layout, pattern string) rotation {
 	}}
 }
 
-var rotations = []rotation{
+var rotations = append([]rotation{
 	{name: "logrotate", rotate: func(d *disk) {
 		d.shift("app.log.%d")
 		d.pack(d.replace("app.log.1"), true)
@@ -189,7 +207,7 @@ var rotations = []rotation{
 		old.path += ".1"
 		old.names = append(old.names, old.path)
 		logtest.AppendTo(old.path, old.text)
-		touch(old.path)
+		d.touch(old.path)
 		logtest.Pass(300 * time.Millisecond)
 		d.create("app.log")
 		d.pack(old, true)
@@ -252,7 +270,7 @@ var rotations = []rotation{
 	datedFiles("IIS", "u_ex060102.log", "u_ex*.log"),
 	datedFiles("dated files with the day first", "web.02-01-2006.txt", "web.*.txt"),
 	datedFiles("a directory for each day", "2006/01/02/web.log", "*/*/*/web.log"),
-}
+}, ordinarySetups...)
 
 func rotationNamed(name string) rotation {
 	return rotations[slices.IndexFunc(rotations, func(s rotation) bool { return s.name == name })]
@@ -260,8 +278,16 @@ func rotationNamed(name string) rotation {
 
 // newDisk makes the empty present file of a scheme, and files of other logs.
 func newDisk(dir string, s rotation, suffix string, padding int) *disk {
-	d := &disk{dir: dir, log: filepath.Join(dir, "app.log"), suffix: suffix, padding: padding}
+	return newDiskAt(time.Now(), dir, s, suffix, padding)
+}
+
+// newDiskAt is newDisk for a program whose clock shows a certain time, in the zone of that time.
+func newDiskAt(now time.Time, dir string, s rotation, suffix string, padding int) *disk {
+	d := &disk{dir: dir, log: filepath.Join(dir, "app.log"), suffix: suffix, padding: padding, zone: now.Location(), skipped: time.Until(now)}
 	switch {
+	case s.isOrdinarySetup():
+		d.log = filepath.Join(dir, s.followed)
+		d.create(d.named(s.dated))
 	case s.dated != "":
 		d.log = filepath.Join(dir, s.followed)
 		d.create(d.day().Format(s.dated))

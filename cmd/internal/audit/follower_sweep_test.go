@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
+// keepAll is more rotated files than a history has.
+const keepAll = 1000
+
 // followed is a follower whose log is rotated by a scheme, with stops, kills and outages of the node.
 type followed struct {
 	*rand.Rand
@@ -30,12 +34,13 @@ type followed struct {
 	*disk
 	t        *testing.T
 	scheme   rotation
-	receipts string // a directory
-	headers  bool   // each file begins with the same line
-	keep     int    // rotated files
-	before   int    // the files that were rotated before the first start
-	stop     func() // nil while no follower runs
-	watched  bool   // a follower ran during a rotation
+	receipts string   // a directory
+	headers  bool     // each file begins with the same line
+	keep     int      // rotated files
+	before   int      // the files that were rotated before the first start
+	stop     func()   // nil while no follower runs
+	watched  bool     // a follower ran during a rotation
+	script   []string // the events that are to come; empty for random ones
 	events   []string
 
 	mu       sync.Mutex
@@ -149,16 +154,27 @@ func (s *followed) rotate() {
 	s.write()
 	if old := s.present(); s.padding > 0 { // the program closes its log
 		must(0, os.Truncate(old.path, int64(len(old.text))))
-		touch(old.path)
+		s.touch(old.path)
 	}
 	s.watched = s.watched || s.stop != nil
+	closed := s.present()
+	s.skipped += s.scheme.interval
 	s.scheme.rotate(s.disk)
 	s.retain(s.keep)
-	if s.IntN(4) > 0 {
+	// The heading stands alone for long enough to be seen. By docs/limits.md, the removal of such a file may go unnoticed.
+	if s.headers && s.scheme.isOrdinarySetup() && s.keep == keepAll {
+		s.append(s.present(), header)
+		logtest.Pass(8 * time.Second)
+	}
+	if s.IntN(4) > 0 || len(s.script) > 0 {
 		s.write()
+	}
+	if s.scheme.packsLater {
+		s.pack(closed, false)
 	}
 }
 
+// live goes through the events of the script, or else through random ones.
 func (s *followed) live() {
 	for range s.before {
 		s.rotate()
@@ -166,10 +182,11 @@ func (s *followed) live() {
 	s.write()
 	s.start()
 	logtest.Pass(10 * time.Second)
-	events := []struct {
+	type event struct {
 		name string
 		do   func()
-	}{
+	}
+	events := []event{
 		{"lines", s.write},
 		{"rotation", s.rotate},
 		{"rotations", func() { s.rotate(); s.rotate(); s.rotate() }},
@@ -181,8 +198,12 @@ func (s *followed) live() {
 		{"node", func() { s.Away.Store(false) }},
 		{"quiet", func() { logtest.Pass(20 * time.Second) }},
 	}
-	for range 14 {
-		event := events[s.IntN(len(events))]
+	for i := range cmp.Or(len(s.script), 14) {
+		at := s.IntN(len(events))
+		if len(s.script) > 0 {
+			at = slices.IndexFunc(events, func(e event) bool { return e.name == s.script[i] })
+		}
+		event := events[at]
 		s.events = append(s.events, event.name)
 		event.do()
 		logtest.Pass(time.Duration(s.IntN(4000)) * time.Millisecond)
@@ -241,6 +262,35 @@ func (s *followed) check() (lost bool) {
 	return lost
 }
 
+// run plays a history on a new disk, whose program's clock begins at a time, and judges it. It reports whether a file was lost.
+func (s *followed) run(t *testing.T, began time.Time, suffix string, padding int) (lost bool) {
+	if _, err := exec.LookPath("bzip2"); err != nil && suffix == ".bz2" {
+		t.Skip("NOT TESTED: it needs the program bzip2")
+	}
+	s.Validator = logtest.NewValidator()
+	s.receipts = t.TempDir()
+	dir := t.TempDir()
+	logtest.ReplaceSync(t, s.sync)
+	synctest.Test(t, func(t *testing.T) {
+		s.t, s.disk = t, newDiskAt(cmp.Or(began, time.Now()), dir, s.scheme, suffix, padding)
+		defer func() {
+			if s.halt(); t.Failed() {
+				t.Logf("compression %q, padding %d, headers %v, %d of %d files kept, %v\n%s", suffix, padding, s.headers, s.keep, len(s.files), s.events, strings.Join(s.warnings, "\n"))
+			}
+		}()
+		s.live()
+		if s.scheme.limit == "" || s.scheme.limitsOnlyAudits {
+			lost = s.check()
+		}
+		if s.scheme.limit == "" {
+			s.audit(lost)
+		} else {
+			s.checkWithinLimit()
+		}
+	})
+	return lost
+}
+
 func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
 	losses := 0
 	for i, scheme := range rotations {
@@ -252,27 +302,16 @@ func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
 				if scheme.target != "" && runtime.GOOS == "windows" {
 					t.Skip("it needs symbolic links")
 				}
-				s := &followed{Rand: rand.New(rand.NewPCG(seed, uint64(i))), Validator: logtest.NewValidator(), scheme: scheme, receipts: t.TempDir()}
-				s.headers, s.keep, s.before = s.IntN(2) == 0, []int{2, 4, 1000, 1000}[s.IntN(4)], s.IntN(3)
-				suffix, padding, dir := compressions[(i+int(seed))%len(compressions)], []int{0, 0, 64 << 10}[s.IntN(3)], t.TempDir()
-				if _, err := exec.LookPath("bzip2"); err != nil && suffix == ".bz2" {
-					t.Skip("NOT TESTED: it needs the program bzip2")
+				s := &followed{Rand: rand.New(rand.NewPCG(seed, uint64(i))), scheme: scheme}
+				s.headers, s.keep, s.before = s.IntN(2) == 0, []int{2, 4, keepAll, keepAll}[s.IntN(4)], s.IntN(3)
+				suffix, padding := compressions[(i+int(seed))%len(compressions)], []int{0, 0, 64 << 10}[s.IntN(3)]
+				var began time.Time
+				if scheme.isOrdinarySetup() {
+					began = []time.Time{nightInTheEast, eveningInTheWest}[s.IntN(2)]
 				}
-				logtest.ReplaceSync(t, s.sync)
-				synctest.Test(t, func(t *testing.T) {
-					s.t, s.disk = t, newDisk(dir, scheme, suffix, padding)
-					defer func() {
-						if s.halt(); t.Failed() {
-							t.Logf("compression %q, padding %d, headers %v, %d of %d files kept, %v\n%s", suffix, padding, s.headers, s.keep, len(s.files), s.events, strings.Join(s.warnings, "\n"))
-						}
-					}()
-					s.live()
-					lost := s.check()
-					s.audit(lost)
-					if lost {
-						losses++
-					}
-				})
+				if s.run(t, began, suffix, padding) {
+					losses++
+				}
 			})
 		}
 	}

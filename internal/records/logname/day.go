@@ -36,10 +36,14 @@ func (n Name) IsDatedOn(t time.Time) bool {
 	return slices.Contains(days, dayOf(t)) || slices.Contains(days, dayOf(t.UTC()))
 }
 
-// IsDatedAhead reports whether the name says a later day than that of t in every reading.
+// easternmost is the time zone in which a day begins first.
+var easternmost = time.FixedZone("UTC+14", 14*60*60)
+
+// IsDatedAhead reports whether the name says a later day than that of t in every reading, and in every time zone that its
+// program may have.
 func (n Name) IsDatedAhead(t time.Time) bool {
 	days := n.days()
-	return len(days) > 0 && slices.Min(days) > max(dayOf(t), dayOf(t.UTC()))
+	return len(days) > 0 && slices.Min(days) > dayOf(t.In(easternmost))
 }
 
 // IsDatedAfter reports whether the name may say a later day than another one, whatever else differs between them.

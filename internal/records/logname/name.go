@@ -62,6 +62,7 @@ type Name struct {
 
 	base string                 // without the suffix of a compression
 	keys [len(readings)][]int64 // its numbers, the most significant first; nil if a reading does not apply
+	run  run                    // zero if it is Dated
 }
 
 // Parse reads a path.
@@ -86,6 +87,9 @@ func Parse(file string) Name {
 	}
 	if date := datedDirectory.FindString("/" + n.Dir); date != "" && !n.Dated {
 		n.Dated, n.prefix, n.keys[0] = true, "", append(numbersIn(date), n.keys[0]...)
+	}
+	if !n.Dated {
+		n.run = runOf(n.Dir)
 	}
 	return n
 }
@@ -169,6 +173,9 @@ func (n Name) IsRotationOf(log Name) bool {
 
 // IsBeside reports whether two names are in one directory, or in two that differ only in their dates.
 func (n Name) IsBeside(other Name) bool {
+	if n.IsOfOtherRun(other) {
+		return true
+	}
 	parent, isDated := Undated("/" + n.Dir)
 	otherParent, otherIsDated := Undated("/" + other.Dir)
 	return parent == otherParent && isDated == otherIsDated

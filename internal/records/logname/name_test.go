@@ -42,6 +42,14 @@ func TestASchemeOrdersNamesOnlyIfAllReadingsAgree(t *testing.T) {
 		"app-Mon.log < app.log",
 		"2026-11/app-30.log < 2026-12/app-01.log",
 		"2026/11/30/app.log < app.log",
+		"2026-11-30.09-15-00/app.log < 2026-11-30.14-05-00/app.log",
+		"2026-11-30/09-15-00/app.log < 2026-11-30/14-05-00/app.log.1",
+		"2026-01-01/run-20261130T091500Z-b/app.log < 2026-01-01/run-20261201T080000Z-a/app.log",
+		"2026-11-30T09:15/app.log.1 < 2026-11-30T09:15/app.log",
+		"2026-11-30T09:15/app.log = app.log",
+		"2026-11-30T09:15/app.log ? 2026-11-30T14:05/error.log",
+		"a-20261130T0915/app.log = b-20261130T1405/app.log",
+		"a-20261130T0915/app.log = a-20261130T140500/app.log",
 	} {
 		fields := strings.Fields(row)
 		want := signs[fields[1]]

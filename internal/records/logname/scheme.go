@@ -92,6 +92,8 @@ func (s Scheme) descends(n Name) bool {
 // those that the scheme was made of.
 func (s Scheme) Compare(a, b Name) (agreed Order) {
 	switch {
+	case a.IsOfOtherRun(b):
+		return Same + Order(cmp.Compare(a.run.digits, b.run.digits))
 	case s.IsRotationOf(a, b):
 		return Older
 	case s.IsRotationOf(b, a):

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
@@ -26,7 +27,8 @@ type match struct {
 	length   int64  // of its text
 	copyOf   string // the path of another match that begins with that text, or ""
 
-	replacesLog bool // a recorded log had its path
+	replacesLog bool // a recorded log had its path, and no file has the text of that log any more
+	comesAlone  bool // the scan has found no other new file
 }
 
 func matchOf(f listed) match { return match{path: f.path, modified: f.ModTime(), length: f.Size()} }
@@ -43,7 +45,7 @@ type presentLog struct {
 // classify decides what a new match of a pattern is.
 //
 // While the present file has a date, a match is a stray if it is a copy of a known log, or if its name has no date and is
-// not the log's plain name. Otherwise the dates in the names decide, except that a file whose name sorts earlier is the next
+// not a plain name of the log. Otherwise the dates in the names decide, except that a file whose name sorts earlier is the next
 // log if it was modified after the present one, on the day that its name says. Where the names leave a doubt, a file is the
 // next log unless it was last modified before the present one was begun.
 func classify(f match, present presentLog) matchKind {
@@ -59,7 +61,7 @@ func classify(f match, present presentLog) matchKind {
 		return stray
 	case namesDecide && present.precedes(present.path, f.path):
 		return nextLog
-	case namesDecide && (hasEarlierDay || present.precedes(f.path, present.path)):
+	case namesDecide && (hasEarlierDay || present.hasLaterNameThan(f)):
 		if f.modified.After(present.modified) && name.IsDatedOn(f.modified) && !f.replacesLog {
 			return nextLog
 		}
@@ -68,6 +70,14 @@ func classify(f match, present presentLog) matchKind {
 		return olderLog
 	}
 	return nextLog
+}
+
+// hasLaterNameThan reports whether the name of a match shows that it is older than the present log. A falling counter alone does not
+// show that, because each rotation hands those names on, so app.log.1 may be the present log or a later one by now. It counts only
+// if the match has replaced a recorded log and nothing else is new, as after an edit.
+func (p presentLog) hasLaterNameThan(f match) bool {
+	restsOnFallingCounter := !isNamedOlder(f.path, p.path, loglink.Ascending)
+	return p.precedes(f.path, p.path) && (!restsOnFallingCounter || f.replacesLog && f.comesAlone)
 }
 
 // liveWord matches what some programs put into the plain name in place of the date.
@@ -87,18 +97,35 @@ func (p presentLog) isPlain(path string) bool {
 	if baseOf(path) == baseOf(p.path) { // Only the directory has a date.
 		return strings.HasPrefix(own.Dir, logname.Parse(path).Dir+"/")
 	}
-	return slices.Contains([]string{baseOf(path), liveWord.ReplaceAllString(baseOf(path), "")}, own.Family)
+	return slices.ContainsFunc([]string{baseOf(path), liveWord.ReplaceAllString(baseOf(path), "")}, func(name string) bool {
+		return name == own.Family || isBeginningOf(name, baseOf(p.path))
+	})
 }
+
+// isBeginningOf reports whether a dated name only adds something to another name, before or after its extension. That is so for
+// events.log and events-2027-03-14T09-30-00.000-size.log.
+func isBeginningOf(name, dated string) bool {
+	extension := filepath.Ext(name)
+	stem := strings.TrimSuffix(name, extension)
+	rest, begins := strings.CutPrefix(dated, stem)
+	return stem != "" && begins && strings.Contains(rest, extension)
+}
+
+// numbers matches what a rotation changes in the name of a directory.
+var numbers = regexp.MustCompile(`\d+`)
 
 // couldRotateTo reports whether the log's program could have chosen a name. That is the plain name, or one that differs from the
 // present name in its numbers. A partial date that is not the day of its file may be a random part, and then a similar name counts too.
 func (p presentLog) couldRotateTo(path string) bool {
 	own, name := logname.Parse(p.path), logname.Parse(path)
+	if baseOf(path) == baseOf(p.path) {
+		return p.isPlain(path) || numbers.ReplaceAllString(name.Dir, "0") == numbers.ReplaceAllString(own.Dir, "0")
+	}
 	isAsLong := len(baseOf(path)) == len(baseOf(p.path))
 	hasDigit := strings.ContainsAny(baseOf(path), "0123456789")
 	isSimilar := isAsLong && hasDigit || !own.Dated && (isAsLong || hasDigit)
 	mayBeRandom := isSimilar && !own.IsDatedOn(p.modified) && !wholeDate.MatchString(baseOf(p.path))
-	return p.isPlain(path) || baseOf(path) != baseOf(p.path) && (name.Kind == own.Kind || mayBeRandom)
+	return p.isPlain(path) || name.Kind == own.Kind || mayBeRandom
 }
 
 // isCopy tells a copy from a new log that repeats a text by chance.
@@ -107,8 +134,12 @@ func (p presentLog) isCopy(f match) bool {
 	switch base, original := baseOf(f.path), baseOf(f.copyOf); {
 	case f.copyOf == "" || f.length == 0:
 		return false
-	case p.isPlain(f.path): // It may have only its heading so far.
-		return f.length >= markBytes
+	case f.length < markBytes && p.couldRotateTo(f.path): // It may have only its heading so far, and a missed log may soon be gone.
+		return false
+	case p.isPlain(f.path):
+		return true
+	case base == original && p.precedes(f.copyOf, f.path) && p.precedes(p.path, f.path): // Its directory has a later date.
+		return false
 	case name.HasDate() && base != original && len(base) == len(original): // It has another time or random part.
 		return false
 	}
@@ -122,12 +153,18 @@ func asPresent(f listed, plainPaths []string) presentLog {
 
 // sortMatches is sortByAge for a pattern. It moves a file with a wrong date in the future before those that have followed it.
 // Among files with the same time, the one with the reused name is the newest. The names alone do not show that, because some
-// programs go on from app.log to app.log.1.
+// programs go on from app.log to app.log.1. The file with the plain name is newer than the dated ones that were compressed
+// after its last line.
 func sortMatches(files []listed, reused string) {
 	if i := slices.IndexFunc(files, func(f listed) bool { return filepath.Base(f.path) == reused }); i >= 0 {
 		copy(files[i:], slices.Concat(files[i+1:], files[i:i+1]))
 	}
 	sortByAge(files)
+	for i := 1; i < len(files); i++ {
+		if isCompressedRotation(files[i], files[i-1]) {
+			files[i-1], files[i] = files[i], files[i-1]
+		}
+	}
 	for i := 1; i < len(files); i++ {
 		if !files[i-1].ModTime().After(files[i].ModTime()) || !isDatedAhead(files[i]) {
 			continue
@@ -139,6 +176,14 @@ func sortMatches(files []listed, reused string) {
 			files[at-1], files[at] = files[at], files[at-1]
 		}
 	}
+}
+
+// isCompressedRotation reports whether a file is compressed and dated, and the other one has the plain name of its log.
+func isCompressedRotation(f, running listed) bool {
+	if f.path == logname.Uncompressed(f.path) || running.path != logname.Uncompressed(running.path) {
+		return false
+	}
+	return logname.Parse(f.path).HasDate() && !logname.Parse(running.path).HasDate() && asPresent(f, nil).isPlain(running.path)
 }
 
 func isDatedAhead(f listed) bool { return logname.Parse(f.path).IsDatedAhead(f.ModTime()) }

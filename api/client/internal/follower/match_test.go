@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"testing"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 func TestWhatANewMatchIs(t *testing.T) {
@@ -16,6 +18,9 @@ func TestWhatANewMatchIs(t *testing.T) {
 		copyOf        string
 		length        int64
 		isGone        bool
+		replacesLog   bool
+		comesAlone    bool
+		numbering     loglink.Numbering // that the rotations have shown
 		want          matchKind
 	}{
 		"the next day":                  {path: "app-2027-03-15.log", want: nextLog},
@@ -38,6 +43,24 @@ func TestWhatANewMatchIs(t *testing.T) {
 		"a random part like a date":     {present: "app-a120304f.log", path: "app-9be01c77.log", want: nextLog},
 		"a random part after a date":    {present: "app-2027-03-14-xq.log", path: "app-2027-03-14-be.log", copyOf: "app-2027-03-14-xq.log", length: short, want: nextLog},
 
+		"the beginning of a dated name":    {present: "app-2027-03-14-size.log", path: "app.log", want: nextLog},
+		"the same with a word for a date":  {present: "app-2027-03-14-size.log", path: "app-current.log", want: nextLog},
+		"the same before a suffix":         {present: "app.log.2027-03-14-size", path: "app.log", want: nextLog},
+		"the same with another extension":  {present: "app-2027-03-14-size.log", path: "app.err", want: stray},
+		"only the extension":               {present: "app-2027-03-14-size.log", path: ".log", want: stray},
+		"an unrelated running name":        {present: "log-info-2027-03-14.0.log", path: "log_info.log", want: stray},
+		"a heading under the present name": {path: today, copyOf: today + ".1", length: short, want: nextLog},
+		"a heading of the next run":        {present: "run-9/" + today, path: "run-10/" + today, copyOf: "run-9/" + today, length: short, want: nextLog},
+		"a long heading of the next month": {present: "2027-03/a.csv", path: "2027-04/a.csv", copyOf: "2027-03/a.csv", length: long, want: nextLog},
+		"a copy of a waiting month":        {present: "2027-03/a.csv", path: "2027-04/a.csv", copyOf: "2027-05/a.csv", length: long, want: stray},
+		"a copy of an old month":           {present: "2027-03/a.csv", path: "2027-02/a.csv", copyOf: "2027-01/a.csv", length: long, want: stray},
+
+		"a shifted part":               {path: today + ".2", age: time.Hour, numbering: loglink.Descending, comesAlone: true, want: nextLog},
+		"one in place of an old part":  {path: today + ".2", numbering: loglink.Descending, replacesLog: true, want: nextLog},
+		"an edited part":               {path: today + ".2", numbering: loglink.Descending, replacesLog: true, comesAlone: true, want: olderLog},
+		"a restored part":              {path: today + ".2", age: 5 * time.Hour, numbering: loglink.Descending, want: olderLog},
+		"a part with a rising counter": {present: today + ".3", path: today + ".2", age: time.Hour, numbering: loglink.Ascending, want: olderLog},
+
 		"a copy":                            {path: "app-2027-03-14-copy.log", copyOf: today, length: short, want: stray},
 		"a copy in another directory":       {path: "old/" + today, copyOf: today, length: short, want: stray},
 		"a copy with today's date":          {path: "app-saved-2027-03-14.log", copyOf: yesterday, length: long, want: stray},
@@ -45,7 +68,7 @@ func TestWhatANewMatchIs(t *testing.T) {
 		"a copy with the plain name":        {path: "app.log", copyOf: today, length: long, want: stray},
 		"a copy of a waiting day":           {path: "app-2027-03-15-copy.log", copyOf: "app-2027-03-15.log", length: short, want: stray},
 		"the same heading":                  {path: "app.log", copyOf: today, length: short, want: nextLog},
-		"a short copy with a counter":       {path: "app-2027-03-14-2.log", copyOf: today, length: short, want: stray},
+		"a short copy with a counter":       {path: "app-2027-03-14-2.log", copyOf: today, length: short, want: nextLog},
 		"the next month with the same text": {present: "app-2027-03.log", path: "app-2027-04.log", copyOf: "app-2027-03.log", length: long, want: nextLog},
 		"an excerpt of yesterday":           {path: "app-2027-03-13-errors.log", want: olderLog},
 		"an empty file":                     {path: "app-2027-03-14-copy.log", copyOf: today, length: empty, want: nextLog},
@@ -58,11 +81,13 @@ func TestWhatANewMatchIs(t *testing.T) {
 		"any day after a deleted log":       {path: yesterday, isGone: true, want: nextLog},
 		"an old file after a plain one":     {present: "app.log", path: yesterday, age: 5 * time.Hour, want: olderLog},
 	} {
+		known := &catalog{knownFiles: knownFiles{Numberings: map[loglink.Numbering]loglink.Numbering{"": row.numbering}}}
 		present := presentLog{
 			match: match{path: cmp.Or(row.present, today), modified: noon}, isGone: row.isGone, plainPaths: []string{"latest.log"},
-			begun: stamp{Modified: noon.Add(-3 * time.Hour).UnixNano()}, precedes: new(catalog).precedes,
+			begun: stamp{Modified: noon.Add(-3 * time.Hour).UnixNano()}, precedes: known.precedes,
 		}
-		if got := classify(match{row.path, noon.Add(time.Minute - row.age), row.length, row.copyOf, false}, present); got != row.want {
+		f := match{row.path, noon.Add(time.Minute - row.age), row.length, row.copyOf, row.replacesLog, row.comesAlone}
+		if got := classify(f, present); got != row.want {
 			t.Errorf("%s: want kind %d, got %d", name, row.want, got)
 		}
 	}

@@ -96,6 +96,86 @@ func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
 	})
 }
 
+func TestALogThatRepeatsAnEarlierOneIsRecordedIfItIsShort(t *testing.T) {
+	for name, row := range map[string]string{ // a pattern, and three of its files
+		"counters": "a-*.log a-20270302.log a-20270302_001.log a-20270302_002.log",
+		"months":   "*/a.csv 2027-03/a.csv 2027-04/a.csv 2027-05/a.csv",
+		"runs":     "*/a-*.log run-9/a-20270302.log run-10/a-20270302.log run-11/a-20270302.log",
+	} {
+		withDatedLog(t, name, func(d *datedLog) {
+			pattern, files := strings.Fields(row)[0], strings.Fields(row)[1:]
+			d.add(files[0], "heading\n")
+			d.follow(pattern)
+			d.add(files[1], "heading\n")
+			d.add(files[2], "heading\n")
+			d.add(files[2], "a\n")
+			d.want("heading | heading | heading a", "first rotated rotated")
+		})
+	}
+	withDatedLog(t, "a directory with a random name", func(d *datedLog) {
+		d.add("web-7f9c/a-20270302.log", "heading\na\n")
+		d.follow("*/a-*.log")
+		d.add("web-xk/a-20270302.log", "heading\n")
+		d.add("web-xk/a-20270302.log", "b\n")
+		logtest.Pass(time.Minute)
+		d.want("heading a | heading b", "first rotated", "is a copy of a log")
+	})
+}
+
+func TestRunningFileFollowsThoseThatWereCompressedAfterItsLastLine(t *testing.T) {
+	const first, second = "a-2027-03-02-size.log", "a-2027-03-03-size.log"
+	withDatedLog(t, "in an outage", func(d *datedLog) {
+		d.add("a-2027-03-01-size.log", "before\n")
+		d.add("a.log", "a\n")
+		d.follow("a*.log")
+		d.stop()
+		must(0, os.Rename(d.path("a.log"), d.path(first)))
+		d.add(second, "b\n")
+		d.add("a.log", "c\n")
+		d.compress(first)
+		d.compress(second)
+		d.follow("a*.log")
+		d.want("a | b | c", "first rotated rotated")
+	})
+}
+
+func TestFallingCountersOfADatedLog(t *testing.T) {
+	const log = "a-2027-03-02.log"
+	rotate := func(d *datedLog, text string) {
+		for _, suffixes := range [][2]string{{".3", ".4"}, {".2", ".3"}, {".1", ".2"}, {"", ".1"}} {
+			if err := os.Rename(d.path(log+suffixes[0]), d.path(log+suffixes[1])); !os.IsNotExist(err) {
+				must(0, err)
+			}
+		}
+		d.add(log, text)
+	}
+	afterTwoRotations := func(name string, test func(*datedLog)) {
+		withDatedLog(t, name, func(d *datedLog) {
+			d.add(log, "a\n")
+			d.follow("a-*.log*")
+			rotate(d, "b\n")
+			rotate(d, "c\n")
+			test(d)
+		})
+	}
+	afterTwoRotations("they are shifted in an outage", func(d *datedLog) {
+		d.stop()
+		for _, text := range []string{"d\n", "e\n", "f\n", "g\n"} {
+			rotate(d, text)
+		}
+		d.follow("a-*.log*")
+		logtest.Pass(time.Minute)
+		d.want("a | b | c | d | e | f | g", "first rotated rotated rotated rotated rotated rotated")
+	})
+	afterTwoRotations("a part is edited beside a stray", func(d *datedLog) {
+		d.add("a-errors.log", "x\n")
+		d.remove(log + ".1")
+		d.add(log+".1", "other\n")
+		d.add(log, "d\n")
+		d.want("a | b | c d", "first rotated rotated", log+".1 is not recorded")
+	})
+}
+
 // In virtual time, today is 2000-01-01.
 func TestAWrongDateDoesNotStopTheRecording(t *testing.T) {
 	const pattern, before, wrong, today = "a-*.log", "a-1999-12-30.log", "a-2000-12-31.log", "a-2000-01-01.log"

@@ -61,13 +61,14 @@ func (s *scan) describePresent() presentLog {
 func (s *scan) classifyMatches(ctx context.Context) {
 	present := s.describePresent()
 	isFirst := present.path == ""
+	appeared := slices.DeleteFunc(s.unpairedFiles(), func(f *scanned) bool { _, isStray := s.strays[f.path]; return isStray })
 	for _, f := range s.found {
 		s.reconsider(f, present)
 		isNew := !f.isOwn && f.entry == nil && s.names.fits(f.path)
 		if isNew && (f.text.Length > 0 || f.unreadable) {
-			m := match{path: f.path, modified: f.ModTime(), length: f.text.Length}
+			m := match{path: f.path, modified: f.ModTime(), length: f.text.Length, comesAlone: len(appeared) == 1}
 			m.copyOf, f.copied = s.originalOf(ctx, f, present)
-			m.replacesLog = slices.ContainsFunc(s.Entries, func(e *entry) bool { return e.Path == f.path && e.Receipts != "" })
+			m.replacesLog = slices.ContainsFunc(s.Entries, func(e *entry) bool { return e.Path == f.path && e.Receipts != "" && !s.paired[e] })
 			f.kind = classify(m, present)
 		}
 		if isFirst && f.kind != stray && f.path == logname.Uncompressed(f.path) { // The file before it stands for the present one.
@@ -92,11 +93,12 @@ func (s *scan) reconsider(f *scanned, present presentLog) {
 }
 
 // originalOf returns another match that begins with the text of a file, and that text. Of two new files, the one with the
-// shorter name counts as the original. A copy to which somebody adds lines stays one, unless the program may have added them.
+// shorter name counts as the original. A copy to which somebody adds lines stays one, unless the program may have added them,
+// as it may under its usual name in any directory.
 func (s *scan) originalOf(ctx context.Context, f *scanned, present presentLog) (path string, text digest) {
 	text = f.text
 	known := s.strays[f.path].copied
-	if known.Length > 0 && !present.couldRotateTo(f.path) {
+	if known.Length > 0 && !present.couldRotateTo(f.path) && baseOf(f.path) != baseOf(present.path) {
 		text = known
 	}
 	for _, other := range slices.Backward(s.found) {

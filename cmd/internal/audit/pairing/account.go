@@ -16,8 +16,10 @@ func (p *pairer) checkOrder() {
 		}
 		order := p.scheme.Compare(before.Name, m.File.Name)
 		isRunning := before.Name.IsRotated() && !m.File.Name.IsRotated()
+		// Directories whose names cannot be read, such as run-a and run-b, neither confirm nor contradict an order.
+		isUnknown := order == logname.Unknown || order == logname.Same && before.Name.Dir != m.File.Name.Dir
 		if order != logname.Older && !isRunning {
-			p.Disorders = append(p.Disorders, Disorder{i, m.File, before, order == logname.Unknown})
+			p.Disorders = append(p.Disorders, Disorder{i, m.File, before, isUnknown})
 		}
 	}
 }
@@ -89,7 +91,8 @@ func (p *pairer) locate(f *File) (_ Other, displaces bool) {
 		}
 		isBeside = isBeside || m.File.Name.IsBeside(f.Name)
 		order, place := p.scheme.Compare(m.File.Name, f.Name), p.place(i)
-		isSibling := i+1 == len(p.logs) && m.File.Name.Kind == f.Name.Kind && !f.Name.Dated // as worker-2.log of worker-1.log
+		isLike := m.File.Name.Kind == f.Name.Kind && !f.Name.Dated && !f.Name.IsOfOtherRun(m.File.Name)
+		isSibling := i+1 == len(p.logs) && isLike // as worker-2.log of worker-1.log
 		switch {
 		case order == logname.Same, order == logname.Unknown && place(f) > max(0, place(m.File)):
 			o.After, o.Inside, displaces = i, true, true

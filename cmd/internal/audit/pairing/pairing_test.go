@@ -86,3 +86,17 @@ func TestAFileThatOnlyBeginsLikeAnEarlierLogIsNotTakenForTheRunningOne(t *testin
 		t.Errorf("want error.log as a file without a place among the logs, got %+v", others)
 	}
 }
+
+func TestAnUnrecordedRunHasItsPlaceAmongTheLogs(t *testing.T) {
+	texts := []string{"ab", "cd"}
+	for run, after := range map[string]int{"08-00": -1, "11-00": 0, "16-00": 1} {
+		var files []*pairing.File
+		for _, entry := range []string{"09-15/a.csv=ab", "14-05/a.csv=cd", run + "/a.csv=xy"} {
+			files = append(files, fileOf("2026-11-30."+entry, texts))
+		}
+		others := pairing.Pair([]pairing.Log{logOf(texts[0]), logOf(texts[1])}, files, "").Others
+		if len(others) != 1 || others[0].After != after {
+			t.Errorf("want the run of %s after log %d, got %+v", run, after, others)
+		}
+	}
+}
