@@ -5,10 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -83,5 +86,33 @@ func TestStatusNamesTheLastRejectedBlock(t *testing.T) {
 	})
 	if last := topic.LastRejection; topic.Accept != 0 || last.Rule != string(chain.RuleHash) || last.Peer != forger.ID() || last.Agent != cfg.Agent {
 		t.Errorf("got %+v and %+v", topic, last)
+	}
+}
+
+func TestAnnouncedPeerIsListedAsDisconnectedOnlyIfTheNodeMissesIt(t *testing.T) {
+	cfg := toyConfig()
+	hub := nodetest.Start(t, cfg)
+	cfg.Bootstrap = hub.Addrs()[:1]
+	n := nodetest.Start(t, cfg)
+	nodetest.AwaitPeers(t, 1, hub, n)
+	_, c := serve(t, &testNode{n.Node, n.Ledger()})
+	stranger := nodetest.Start(t, cfg)
+	nodetest.AwaitPeers(t, 2, n)
+	strangerID, hubID := stranger.ID(), hub.ID()
+	stranger.Stop()
+	hub.Stop()
+	nodetest.Await(t, "the node to miss only its bootstrap peer", func() bool {
+		if _, err := n.ForgetPeers(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		missing := n.MissingPeers()
+		return len(missing) == 1 && missing[0].ID.String() == hubID && len(n.Network().Handshaked()) == 0
+	})
+	if peers, err := c.Peers(t.Context()); err != nil || len(peers) != 2 {
+		t.Fatalf("want both peers, got %+v, %v", peers, err)
+	}
+	wiring.Of(n.Network()).LastAnnounced = func(peer.ID) time.Time { return time.Now().Add(time.Hour) }
+	if peers, err := c.Peers(t.Context()); err != nil || len(peers) != 1 || peers[0].ID != hubID {
+		t.Errorf("want %s left out, got %+v, %v", strangerID, peers, err)
 	}
 }

@@ -168,7 +168,7 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 	limit := c.otherDialLimit()
 	for _, p := range c.chooseDials(due, now) {
 		switch {
-		case !p.required() && running >= limit:
+		case !p.required() && running >= limit && p.ID != c.extra.next: // Dials of absent peers must not crowd out the extra one.
 			continue // handleDial calls again
 		case c.cfg.Network.Banned(p.ID):
 			c.skipRefused(p, now)
@@ -249,6 +249,9 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	c.extra.noteFailure(p.ID, now)
 	hasEnoughPeers := c.hasEnoughPeers()
 	longest := p.longestWait(hasEnoughPeers)
+	if p.isRemembered() && c.isDistant(p.ID) && c.lacksDistantPeers() {
+		longest = min(longest, p.distantWait(now))
+	}
 	p.problem, p.fix = Reason(err), particularFix(err)
 	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
 		longest = shortWait

@@ -62,7 +62,7 @@ func (c *Connector) isInCrowd() bool {
 }
 
 // chooseDials returns those of the due peers that the node dials now. With enough peers, these are the required ones,
-// and sometimes one for the extra connection.
+// sometimes one for the extra connection, and the distant ones for as long as the node has few of them.
 func (c *Connector) chooseDials(due []*knownPeer, now time.Time) []*knownPeer {
 	isExtraDue := !now.Before(c.extra.due)
 	if isExtraDue {
@@ -71,20 +71,26 @@ func (c *Connector) chooseDials(due []*knownPeer, now time.Time) []*knownPeer {
 	if !c.hasEnoughPeers() {
 		return due
 	}
-	var chosen, others []*knownPeer
+	var chosen, distant, others []*knownPeer
+	lacksDistantPeers := c.lacksDistantPeers()
 	for _, p := range due {
-		if p.required() {
+		switch {
+		case p.required():
 			chosen = append(chosen, p)
-		} else if isExtraDue && !c.cfg.Network.Banned(p.ID) {
+		case lacksDistantPeers && c.isDistant(p.ID):
+			distant = append(distant, p)
+		case isExtraDue && !c.cfg.Network.Banned(p.ID):
 			others = append(others, p)
 		}
 	}
-	if len(others) == 0 {
-		return chosen
+	if len(others) > 0 {
+		p := others[mrand.N(len(others))]
+		c.extra.next = p.ID
+		chosen = append(chosen, p)
 	}
-	p := others[mrand.N(len(others))]
-	c.extra.next = p.ID
-	return append(chosen, p)
+	// A server that was just lost must not wait behind the classmates of last week.
+	slices.SortStableFunc(distant, func(a, b *knownPeer) int { return b.Seen.Compare(a.Seen) })
+	return append(chosen, distant...)
 }
 
 // noteFailure lets another peer be tried at once if the extra dial has failed, so that absent peers do not delay a meeting.

@@ -1,135 +1,17 @@
 package bootstrap
 
 import (
-	"context"
-	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	basicmgr "github.com/libp2p/go-libp2p/p2p/net/connmgr"
-	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
-
-// laptop is a host that remembers which peers are protected, and whose dials to absent peers time out.
-type laptop struct {
-	host.Host
-	manager   *basicmgr.BasicConnMgr
-	connector *Connector    // nil if the host only accepts connections
-	failures  chan struct{} // has an element for each failed dial
-}
-
-func (l *laptop) ConnManager() connmgr.ConnManager { return l.manager }
-
-func (l *laptop) Connect(ctx context.Context, to peer.AddrInfo) error {
-	err := l.Host.Connect(ctx, to)
-	if err != nil {
-		l.failures <- struct{}{}
-		time.Sleep(5 * time.Second)
-	}
-	return err
-}
-
-func (l *laptop) peers() []peer.ID { return l.Network().Peers() }
-
-// hall is a LAN in virtual time, on which the test delivers the announcements.
-type hall struct {
-	net      mocknet.Mocknet
-	laptops  []*laptop
-	warnings logBuffer
-}
-
-// inHall runs a test with so many laptops, of which the first ones have a connector.
-func inHall(t *testing.T, laptops, connectors int, test func(*testing.T, *hall)) {
-	synctest.Test(t, func(t *testing.T) {
-		net, hosts := mesh(t, laptops)
-		defer net.Close()
-		h := &hall{net: net}
-		log := slog.New(slog.NewTextHandler(&h.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		for i, one := range hosts {
-			l := &laptop{Host: one, failures: make(chan struct{}, 1<<30)}
-			h.laptops = append(h.laptops, l)
-			if i >= connectors {
-				continue
-			}
-			var err error
-			if l.manager, err = basicmgr.NewConnManager(96, 128); err != nil {
-				t.Fatal(err)
-			}
-			defer l.manager.Close()
-			if l.connector, err = New(l, Config{Network: testNetwork{host: l}, Logger: log}); err != nil {
-				t.Fatal(err)
-			}
-			defer runUntil(t, l.connector)()
-		}
-		test(t, h)
-	})
-}
-
-// inspect calls a function in the goroutine of the laptop's connector.
-func (l *laptop) inspect(f func(c *Connector, now time.Time)) {
-	done := make(chan struct{})
-	l.connector.events <- func(now time.Time) {
-		defer close(done)
-		f(l.connector, now)
-	}
-	<-done
-}
-
-// announce lets each connector hear the laptops to which it has a link. As with multicast, all hear them in the same
-// order, within a tenth of a second.
-func (h *hall) announce() {
-	for some := range slices.Chunk(rand.Perm(len(h.laptops)), len(h.laptops)/5+1) {
-		for _, l := range h.laptops {
-			if l.connector == nil {
-				break
-			}
-			l.inspect(func(c *Connector, now time.Time) {
-				for _, i := range some {
-					if other := h.laptops[i]; other != l && len(h.net.LinksBetweenPeers(l.ID(), other.ID())) > 0 {
-						c.handleAnnouncement(peer.AddrInfo{ID: other.ID(), Addrs: other.Network().ListenAddresses()}, now)
-					}
-				}
-			})
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
-// run lets time pass, with announcements as often as mDNS has them.
-func (h *hall) run(d time.Duration) {
-	for ; d > 0; d -= responder.QueryInterval {
-		h.announce()
-		time.Sleep(min(d, responder.QueryInterval))
-	}
-	synctest.Wait()
-}
-
-// across calls a function for each pair of a laptop before a position and one from there on.
-func (h *hall) across(at int, f func(a, b peer.ID)) {
-	for _, a := range h.laptops[:at] {
-		for _, b := range h.laptops[at:] {
-			f(a.ID(), b.ID())
-		}
-	}
-}
-
-func (h *hall) split(at int) {
-	h.across(at, func(a, b peer.ID) { _ = h.net.UnlinkPeers(a, b) })
-	h.across(at, func(a, b peer.ID) { _ = h.net.DisconnectPeers(a, b) })
-}
-
-func (h *hall) join(at int) { h.across(at, func(a, b peer.ID) { _, _ = h.net.LinkPeers(a, b) }) }
 
 func TestHundredNodesSettleAndOutliveASplit(t *testing.T) {
 	tier.Need(t, tier.Slow)

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
@@ -18,6 +19,9 @@ type connectorWires struct {
 	DialSource func(peer.ID) string
 	// WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
 	WasAnnounced func(peer.ID) bool
+	// LastAnnounced returns when mDNS last announced a peer. It returns zero if that has not happened, or if the peer has
+	// said goodbye since. It may be called at any time, and does not block.
+	LastAnnounced func(peer.ID) time.Time
 }
 
 type connectorWired = wiring.Wires[connectorWires]

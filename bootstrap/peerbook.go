@@ -30,7 +30,7 @@ const (
 	maxAddrSize   = 256     // bytes of text
 	maxBookSize   = 4 << 20 // bytes of the file
 
-	announcementTTL = time.Hour        // a peer that was found and never connected is forgotten after that
+	announcementTTL = time.Hour        // a peer that never connected, or was ephemeral, is forgotten after that
 	saveEvery       = 10 * time.Second // at most
 	saveRetry       = time.Minute      // after a failed write
 	seenEvery       = time.Hour        // how old Seen may be in the file
@@ -237,10 +237,10 @@ func (b *peerBook) remove(id peer.ID) {
 	}
 }
 
-// expire removes peers that were found long ago and never connected.
+// expire removes the peers that were last seen long ago, if they never connected or were ephemeral.
 func (b *peerBook) expire(now time.Time) {
 	maps.DeleteFunc(b.peers, func(_ peer.ID, p *knownPeer) bool {
-		return !p.handshaked && !p.required() && p.idle() && now.Sub(p.Seen) > announcementTTL
+		return !p.isRemembered() && !p.required() && p.idle() && now.Sub(p.Seen) > announcementTTL
 	})
 }
 
