@@ -168,8 +168,7 @@ func (o *options) client(ctx context.Context) (*client.Client, error) {
 	if err := o.location.checkNode(); err != nil {
 		return nil, err
 	}
-	namesOnlyDirectory := !o.given("api") && o.given("data-dir")
-	if namesOnlyDirectory {
+	if o.namesOnlyDirectory() {
 		if holder, err := store.ReadHolder(vfs.Default, dir); err == nil && holder.API != "" {
 			return o.clientOfDirectory(ctx, holder.API)
 		}
@@ -184,7 +183,7 @@ func (o *options) client(ctx context.Context) (*client.Client, error) {
 	if err := o.env.checkTokens(address); err != nil {
 		return nil, err
 	}
-	if namesOnlyDirectory {
+	if o.namesOnlyDirectory() {
 		return o.clientOfDirectory(ctx, address)
 	}
 	api := o.clientAt(address)
@@ -194,12 +193,24 @@ func (o *options) client(ctx context.Context) (*client.Client, error) {
 	return api, nil
 }
 
+func (o *options) namesOnlyDirectory() bool { return !o.given("api") && o.given("data-dir") }
+
+// chainOfDirectory returns the chain that a node must have to stand for the node of the data directory. Nothing is required
+// if the user has given an address, or if the directory has only keys or the trial.
+func (o *options) chainOfDirectory() (_ localChain, isRequired bool) {
+	if !o.namesOnlyDirectory() {
+		return localChain{}, false
+	}
+	own := describeChain(o.node.DataDir)
+	return own, own.Genesis != chain.Hash{} && !own.IsTrial
+}
+
 // clientOfDirectory is clientAt for an address that the user has not given, and that stands for the node of the data
 // directory. It fails if a node of another chain answers there, which may have taken the port since the directory's node
-// stopped or crashed. A directory with only keys or the trial can use any node.
+// stopped or crashed. A writer checks that again before it signs, because it may wait for a node that answers only later.
 func (o *options) clientOfDirectory(ctx context.Context, address string) (*client.Client, error) {
-	own := describeChain(o.node.DataDir)
-	if own.Genesis == (chain.Hash{}) || own.IsTrial {
+	own, isRequired := o.chainOfDirectory()
+	if !isRequired {
 		return o.clientAt(address), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
@@ -209,9 +220,13 @@ func (o *options) clientOfDirectory(ctx context.Context, address string) (*clien
 	status, err := api.Status(ctx)
 	stop()
 	if err == nil && status.Genesis != own.Genesis {
-		return nil, fmt.Errorf("%w; the node at %s keeps another chain, %s", errNoNode(own.Dir), api.Redacted(), printable(status.ChainID))
+		return nil, errOtherChain(own.Dir, api, status.ChainID)
 	}
 	return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
+}
+
+func errOtherChain(dir string, api *client.Client, chainID string) error {
+	return fmt.Errorf("%w; the node at %s keeps another chain, %s", errNoNode(dir), api.Redacted(), printable(chainID))
 }
 
 func errNoNode(dir string) error {

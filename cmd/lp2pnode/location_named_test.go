@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -25,7 +27,8 @@ import (
 // watchedNode is a running node that notes its requests.
 type watchedNode struct {
 	*node.Node
-	url string
+	url    string
+	isLate atomic.Bool // it answers nothing until a writer asks for the rules, so the check at the start of a command fails
 
 	mu       sync.Mutex
 	requests []string // with their tokens; guarded by mu
@@ -40,6 +43,11 @@ func newWatchedNode(t *testing.T, params chain.Params, auth api.Auth) *watchedNo
 	n := &watchedNode{Node: nodetest.Open(t, cfg), url: cfg.APIURL}
 	handler := api.New(n.Node, api.Config{Token: n.APIToken(), Auth: auth})
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/genesis" {
+			n.isLate.Store(false)
+		} else if n.isLate.Load() {
+			panic(http.ErrAbortHandler)
+		}
 		n.mu.Lock()
 		n.requests = append(n.requests, strings.TrimSpace(r.Method+" "+r.URL.Path+" "+r.Header.Get("Authorization")))
 		n.mu.Unlock()
@@ -142,6 +150,77 @@ func TestNoCommandTakesAnotherChainForThatOfTheNamedDirectory(t *testing.T) {
 			t.Errorf("add %s to commandsThatAsk", cmd.CommandPath())
 		}
 	})
+}
+
+// lineWatcher calls a function with all that a command has printed so far.
+type lineWatcher struct {
+	mu      sync.Mutex
+	text    string // guarded by mu
+	printed func(string)
+}
+
+func (w *lineWatcher) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.text += string(p)
+	w.printed(w.text)
+	return len(p), nil
+}
+
+func TestWriterThatHasWaitedChecksTheChainOfItsNode(t *testing.T) {
+	const follower = "record @log --lines --follow --receipt @receipts --recovery none"
+	const single = "record --text secret --wait"
+	other := chainNamed("other")
+	for name, row := range map[string]struct {
+		line    string
+		own     chain.Params
+		isNamed bool   // The user gives the address.
+		refusal string // or "" if the writer sends its record
+	}{
+		"a follower":       {line: follower, own: chainNamed("union"), refusal: "belongs to the chain with genesis"},
+		"a gateway":        {line: "serve --address 127.0.0.1:0 --token-file @token", own: chainNamed("union"), refusal: "keeps another chain, other"},
+		"the same chain":   {line: follower, own: other},
+		"a single record":  {line: single, own: chainNamed("union"), refusal: "keeps another chain, other"},
+		"the trial":        {line: single, own: node.LANParams()},
+		"a chosen address": {line: single, own: chainNamed("union"), isNamed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if row.line == follower && row.refusal == "" { // When it stops, it waits ten seconds for its receipt.
+				tier.Need(t, tier.Slow)
+			}
+			t.Parallel()
+			late := newWatchedNode(t, other, api.AuthAuto)
+			d := &desk{t: t, dir: t.TempDir(), env: []string{"LP2P_DATA_DIR=" + crashedDirectory(t, row.own, late.url), "XDG_DATA_HOME=" + t.TempDir()}}
+			if row.isNamed {
+				d.env = append(d.env, "LP2P_API="+late.url)
+			}
+			d.want("key new default --no-passphrase", exitSuccess, "address")
+			write(t, filepath.Join(d.dir, "log"), "a line\n")
+
+			late.isLate.Store(true)
+			var isRefused atomic.Bool
+			out := &lineWatcher{printed: func(text string) {
+				isRefused.Store(row.refusal != "" && strings.Contains(text, row.refusal))
+			}}
+			args := strings.Fields(row.line)
+			for i := range args {
+				args[i] = strings.Replace(args[i], "@", d.dir+string(filepath.Separator), 1)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { run(ctx, args, d.env, strings.NewReader(""), out, out) })
+			hasSent := false
+			nodetest.Await(t, "a refusal or a record", func() bool {
+				hasSent = hasSent || slices.ContainsFunc(late.furtherRequests(), func(r string) bool { return strings.HasPrefix(r, "POST") })
+				return hasSent || isRefused.Load()
+			})
+			cancel()
+			running.Wait()
+			if hasSent != (row.refusal == "") {
+				t.Errorf("the writer has sent a record: %v\n%s", hasSent, out.text)
+			}
+		})
+	}
 }
 
 func TestNamedDirectoryAcceptsOnlyNodesOfItsChain(t *testing.T) {

@@ -140,6 +140,8 @@ func (r *recorder) logSender(ctx context.Context) (*client.Sender, error) {
 	}
 	if r.options.genesisFile != "" {
 		cfg.Genesis = genesisHash(r.options.node.Params)
+	} else if own, isRequired := r.options.chainOfDirectory(); isRequired {
+		cfg.Genesis = own.Genesis
 	}
 	entry, err := r.keys.choose(r.keyName)
 	if err != nil {

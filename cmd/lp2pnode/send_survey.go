@@ -44,7 +44,7 @@ func (s *sender) survey(ctx context.Context, key chain.Address) error {
 }
 
 // fetchRules gets the rules of the node's chain, once. It checks that this is the chain of the
-// genesis file, if there is one: a signature is valid on one chain only.
+// genesis file or of the data directory, if one is required: a signature is valid on one chain only.
 func (s *sender) fetchRules(ctx context.Context) error {
 	if s.rules != nil {
 		return nil
@@ -57,6 +57,9 @@ func (s *sender) fetchRules(ctx context.Context) error {
 	if got, want := genesisHash(*params), genesisHash(o.node.Params); o.genesisFile != "" && got != want {
 		return fmt.Errorf("the node at %s belongs to chain %s, genesis %s, but %s is chain %s, genesis %s",
 			s.node.Redacted(), params.ChainID, got, o.genesisFile, o.node.Params.ChainID, want)
+	}
+	if own, isRequired := o.chainOfDirectory(); isRequired && genesisHash(*params) != own.Genesis {
+		return errOtherChain(own.Dir, s.node, params.ChainID)
 	}
 	s.rules, err = chain.NewRules(*params)
 	return err
