@@ -116,11 +116,16 @@ func TestNightlyJobRemovesNothingFromADamagedRepository(t *testing.T) {
 	for range 2 {
 		m.fail("lp2pnode-backup save", "no old one was removed; if the repository is damaged, a new backup does not help")
 	}
+	m.succeed(duringBackup("if lp2pnode-backup save; then exit 1; fi"), "has failed its check twice") // A backup excuses nothing.
 	m.succeed("test $(stat -c %Y " + lastBackup + ") = 1000")
-	m.succeed(duringBackup("lp2pnode-backup save"), "is repeated", "stay until a later night")
+
+	// Another machine removes a backup during each check, and its lock is gone by the end of that check.
+	m.succeed("date | restic backup --stdin --host other") // The backup above was the first one.
+	m.wrapCheck(`"${restic[0]}" forget "$("${restic[0]}" snapshots --host other --json | sed -E 's/.*"id":"([^"]*)".*/\1/')"; "${restic[@]}"`)
+	m.succeed("lp2pnode-backup save", "is repeated", "has removed backups during the check")
 	m.succeed("test $(stat -c %Y " + lastBackup + ") != 1000")
-	if own := m.snapshots("--tag lp2pnode-backup"); len(own) != 4 {
-		t.Errorf("want the backups of all four nights, got %q", own)
+	if own := m.snapshots("--tag lp2pnode-backup"); len(own) != 5 {
+		t.Errorf("want the backups of all five nights, got %q", own)
 	}
 
 	// Only the first of the two checks meets the damage.
@@ -133,7 +138,7 @@ func TestNightlyJobRemovesNothingFromADamagedRepository(t *testing.T) {
 
 // wrapCheck runs a script in place of restic check. Its array restic has the real command.
 func (m *backupMachine) wrapCheck(script string) {
-	program := strings.TrimSpace(m.succeed("type -P restic"))
+	program := strings.TrimSpace(m.succeed("rm -f bin/restic; type -P restic"))
 	m.write("bin/restic", "#!/bin/bash\nset -e\nrestic=("+program+` "$@"); [ "$1" = check ] || exec "${restic[@]}"`+"\n"+script)
 }
 
