@@ -8,9 +8,16 @@ import (
 
 // Neighbours do not replace distant peers. All nodes of a LAN know each other, so it does not matter which of them connect.
 // A peer on another network may be in one book only, and may be unable to dial in. So a node keeps dialling the peers that
-// mDNS has never announced, however many neighbours it has, until it is connected to maxOutbound of them.
+// mDNS does not announce, however many neighbours it has, until it is connected to maxOutbound of them.
 
-func (c *Connector) isDistant(id peer.ID) bool { return !c.announced.Contains(id) }
+// isDistant reports whether mDNS has never announced a peer, or whether that peer was still connected long after its last
+// announcement, as it is once a laptop has been carried to another network. A neighbour that has left is not distant.
+func (c *Connector) isDistant(id peer.ID) bool {
+	announced, wasAnnounced := c.announced.Peek(id)
+	p := c.book.peers[id]
+	hasMovedAway := p != nil && !announced.IsZero() && p.Seen.Sub(announced) > longWait
+	return !wasAnnounced || hasMovedAway
+}
 
 func (c *Connector) lacksDistantPeers() bool {
 	connected := 0

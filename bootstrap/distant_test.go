@@ -103,6 +103,63 @@ func TestLaptopReturnsToTheHallAndToItsServerAfterItHasSlept(t *testing.T) {
 	})
 }
 
+func TestLaptopKeepsAServerThatWasItsNeighbourInTheOffice(t *testing.T) {
+	inHall(t, 41, 0, func(t *testing.T, h *hall) {
+		h.failsAfter = 15 * time.Second
+		l, server := h.laptops[0], h.laptops[40]
+		l.site = 1
+		server.site = 1
+		l.start(t)
+		h.run(time.Minute)
+		l.inspect(func(*Connector, time.Time) { l.site = 0 })
+		h.run(10 * time.Minute)
+		h.split(40)
+		h.run(2 * time.Minute)
+		h.join(40)
+		if h.run(time.Minute); h.bridges(40) == 0 {
+			t.Error("the laptop has not returned to the server")
+		}
+	})
+}
+
+func TestClassmatesThatHaveLeftAHallAreNotDistant(t *testing.T) {
+	inHall(t, 40, 1, func(t *testing.T, h *hall) {
+		h.run(10 * time.Minute)
+		l := h.laptops[0]
+		silent, polite := l.peers()[0], l.peers()[1]
+		h.split(1)
+		l.inspect(func(c *Connector, _ time.Time) { c.handleGoodbye(polite) })
+		h.run(10 * time.Minute)
+		l.inspect(func(c *Connector, _ time.Time) {
+			if c.isDistant(silent) || c.isDistant(polite) {
+				t.Errorf("distant without a goodbye: %v, and with one: %v", c.isDistant(silent), c.isDistant(polite))
+			}
+		})
+	})
+}
+
+func TestServerTakesItsTurnAmongPeersThatWereSeenLater(t *testing.T) {
+	inHall(t, 41, 0, func(t *testing.T, h *hall) {
+		h.failsAfter = 10 * time.Second
+		l, server := h.laptops[0], h.laptops[40]
+		server.site = 1
+		remember := func(id peer.ID, daysAgo int) {
+			info := peer.AddrInfo{ID: id, Addrs: server.Network().ListenAddresses()}
+			if err := Remember(l.disk, "peers.json", info, time.Now().AddDate(0, 0, -daysAgo)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		remember(server.ID(), 2)
+		for range 120 {
+			remember(randomPeerID(), 1)
+		}
+		l.start(t)
+		if h.run(6 * time.Minute); h.bridges(40) == 0 {
+			t.Error("the laptop has not reached the server")
+		}
+	})
+}
+
 func TestClassThatCrosses32KeepsItsServer(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	const class, stay = 44, 28

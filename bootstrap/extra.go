@@ -88,8 +88,8 @@ func (c *Connector) chooseDials(due []*knownPeer, now time.Time) []*knownPeer {
 		c.extra.next = p.ID
 		chosen = append(chosen, p)
 	}
-	// A server that was just lost must not wait behind the classmates of last week.
-	slices.SortStableFunc(distant, func(a, b *knownPeer) int { return b.Seen.Compare(a.Seen) })
+	// A server that was just lost must not wait behind the classmates of last week. The others take turns, by dialOrder.
+	slices.SortStableFunc(distant, func(a, b *knownPeer) int { return trueFirst(now.Sub(a.Seen) < longWait, now.Sub(b.Seen) < longWait) })
 	return append(chosen, distant...)
 }
 
