@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
@@ -95,20 +96,25 @@ func (p presentLog) isPlain(path string) bool {
 		return true
 	}
 	if baseOf(path) == baseOf(p.path) { // Only the directory has a date.
-		return strings.HasPrefix(own.Dir, logname.Parse(path).Dir+"/")
+		dir := logname.Parse(path).Dir
+		if last := filepath.Base(dir); liveWord.FindString(last) == last {
+			dir = filepath.ToSlash(filepath.Dir(dir))
+		}
+		return strings.HasPrefix(own.Dir, dir+"/")
 	}
 	return slices.ContainsFunc([]string{baseOf(path), liveWord.ReplaceAllString(baseOf(path), "")}, func(name string) bool {
-		return name == own.Family || isBeginningOf(name, baseOf(p.path))
+		return name == own.Family || name == strings.TrimLeft(own.Family, "._ -") || isBeginningOf(name, baseOf(p.path))
 	})
 }
 
-// isBeginningOf reports whether a dated name only adds something to another name, before or after its extension. That is so for
+// isBeginningOf reports whether a dated name only adds something to another name, before or after its extension or in
+// place of it. That is so for
 // events.log and events-2027-03-14T09-30-00.000-size.log.
 func isBeginningOf(name, dated string) bool {
 	extension := filepath.Ext(name)
 	stem := strings.TrimSuffix(name, extension)
 	rest, begins := strings.CutPrefix(dated, stem)
-	return stem != "" && begins && strings.Contains(rest, extension)
+	return stem != "" && begins && (strings.Contains(rest, extension) || !strings.ContainsFunc(rest, unicode.IsLetter))
 }
 
 // numbers matches what a rotation changes in the name of a directory.
