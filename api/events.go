@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coder/websocket"
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -20,8 +19,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
-	"github.com/lp2pnode/lp2pnode/internal/token"
-	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -50,7 +47,7 @@ const (
 	pongTimeout         = 10 * time.Second
 	maxTransactions     = 64          // sent between two blocks
 	maxTransactionBytes = 256 << 10   // of these; the last one may exceed it
-	lastWrite           = time.Second // for a message under way when the node stops
+	lastWrite           = time.Second // for a message under way when the node stops, replaces a stream or revokes its token
 )
 
 type eventsInput struct {
@@ -331,6 +328,7 @@ func streamSSE(w http.ResponseWriter, r *http.Request, f *follower) error {
 	if err := httpguard.RemoveDeadlines(w); err != nil { // of a server in which a program has mounted the API
 		return fmt.Errorf("remove the deadlines: %w", err)
 	}
+	defer context.AfterFunc(r.Context(), func() { httpguard.TransferOf(r.Context()).EndWritesWithin(lastWrite) })()
 	if f.waiting && out.ping(r.Context()) != nil { // this sends the headers, which the first event would
 		return nil
 	}
@@ -361,76 +359,4 @@ func (w sseWriter) write(b []byte) error {
 		return err
 	}
 	return w.Flush()
-}
-
-// statusGone closes a WebSocket where HTTP has status 410. Codes from 4000 on belong to applications.
-const statusGone websocket.StatusCode = 4000 + http.StatusGone
-
-// streamWebSocket sends the same events as messages of a WebSocket.
-func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error {
-	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{
-		Subprotocols:       []string{token.Protocol},
-		InsecureSkipVerify: callerOf(r.Context()).allowedOrigin, // otherwise it refuses pages of other origins
-	})
-	if err != nil {
-		return nil // the client got the reason
-	}
-	defer func() { _ = conn.CloseNow() }()
-	// The connection outlives r's context, so that the client learns why it ends.
-	ctx, cancel := context.WithCancel(conn.CloseRead(context.WithoutCancel(r.Context())))
-	defer cancel()
-	defer context.AfterFunc(r.Context(), func() {
-		cancel()
-		time.AfterFunc(lastWrite, func() { _ = conn.CloseNow() })
-	})()
-	err = f.run(ctx, &webSocketWriter{conn: conn, transfer: httpguard.TransferOf(ctx)}, heartbeat)
-	if r.Context().Err() != nil {
-		_ = conn.Close(websocket.StatusGoingAway, "the node is stopping or has too many event streams, or the token is revoked; connect again")
-	} else if errors.Is(err, errPositionUnknown) {
-		_ = conn.Close(statusGone, err.Error())
-	}
-	return err
-}
-
-type webSocketWriter struct {
-	conn        *websocket.Conn
-	transfer    *httpguard.Transfer
-	unconfirmed int // bytes that were sent since the last pong
-}
-
-// send does not use ctx: the library cuts a connection whose write is canceled.
-func (w *webSocketWriter) send(ctx context.Context, e client.Message) error {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	b := fmt.Appendf(make([]byte, 0, len(e.ID)+len(e.Data)+64), `{"event":%q`, e.Event)
-	if e.ID != "" {
-		b = fmt.Appendf(b, `,"id":%q`, e.ID)
-	}
-	if e.Data != nil {
-		b = fmt.Appendf(b, `,"data":%s`, e.Data)
-	}
-	b = append(b, '}')
-	w.unconfirmed = min(w.unconfirmed+len(b), maxBodyBytes)
-	memory := memoryOf(ctx).work
-	if len(b) <= transferBytes {
-		memory.transferring(cancel)
-		return w.transfer.Send(len(b), func() error { return w.conn.Write(ctx, websocket.MessageText, b) })
-	}
-	message, err := w.conn.Writer(ctx, websocket.MessageText)
-	if err != nil {
-		return err
-	}
-	if _, err := writeInPieces(w.transfer.Writer(message), b, memory, cancel); err != nil {
-		return err
-	}
-	return w.transfer.Send(0, message.Close)
-}
-
-// ping allows for the earlier messages, behind which it may queue in the kernel and in proxies.
-func (w *webSocketWriter) ping(ctx context.Context) error {
-	queueing := time.Duration(w.unconfirmed) * (time.Second / transfer.LinkFloor)
-	w.unconfirmed = 0
-	ctx, cancel := context.WithTimeout(ctx, pongTimeout+queueing)
-	defer cancel()
-	return w.conn.Ping(ctx)
 }

@@ -128,6 +128,18 @@ func (t *Transfer) RecentBytes() (bytes int64, isKnown bool) {
 	return bytes, t.checks >= recentChecks && t.isWaiting()
 }
 
+// EndWritesWithin makes the writes of the handler fail that have not ended after a time. It does not block.
+func (t *Transfer) EndWritesWithin(limit time.Duration) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.isReleased && !t.isOver[writing] {
+		_ = t.control.SetWriteDeadline(time.Now().Add(limit)) // Not every writer has deadlines.
+	}
+}
+
 // evict makes the reads and writes fail that wait for the client. It does not block.
 func (t *Transfer) evict() {
 	t.mu.Lock()
