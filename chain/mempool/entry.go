@@ -133,6 +133,7 @@ func (p *Pool) unlink(e *entry) {
 func (p *Pool) count(e *entry, by int) {
 	cost := uint64(by) * e.cost // wraps round for -1, and so do the sums
 	e.origin.entries += by
+	e.sender.spent += uint64(by) * debitOf(e.tx)
 	p.bytes += uint64(by * len(e.tx.Raw()))
 	p.memory += cost
 	if e.reverted {

@@ -141,6 +141,9 @@ func checkSender(t fatal, s *sender) {
 			t.Fatalf("sender %s: balance %d does not pay for entry %d", s.address, s.account.Balance, i)
 		}
 	}
+	if want := s.account.Balance - uint64(left); s.spent != want {
+		t.Fatalf("sender %s: its entries take %d, but the kept sum is %d", s.address, want, s.spent)
+	}
 	at := 0
 	for i, c := range s.packages {
 		if c.from != at || c.to <= c.from || i > 0 && s.packages[i-1].priority == 0 && s.packages[i-1].rate < c.rate {

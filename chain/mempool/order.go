@@ -34,6 +34,7 @@ type sender struct {
 	address  chain.Address
 	account  chain.Account // at the tip
 	list     []*entry      // by nonce, none below account.Nonce
+	spent    uint64        // what the list takes from the balance; it may wrap round only while a reorg is being applied
 	ready    int           // list[:ready] have no gap before them; the others wait
 	packages []feePackage  // of list[:ready], best first
 	last     key           // of the end of the list
@@ -141,11 +142,16 @@ func (left *spendable) pay(tx *chain.Transaction) bool {
 	if tx.Amount > canonical.MaxInteger || tx.Fee > canonical.MaxInteger || tx.Amount+tx.Fee > uint64(*left) {
 		return false
 	}
-	*left -= spendable(tx.Fee)
-	if tx.To != tx.From && tx.To != "" {
-		*left -= spendable(tx.Amount)
-	}
+	*left -= spendable(debitOf(tx))
 	return true
+}
+
+// debitOf returns what a transaction takes from its sender's balance.
+func debitOf(tx *chain.Transaction) uint64 {
+	if tx.To == tx.From || tx.To == "" {
+		return tx.Fee
+	}
+	return tx.Fee + tx.Amount
 }
 
 // checkBalance checks that the balance pays for all entries and tx, which replaces the one
@@ -159,10 +165,11 @@ func (s *sender) checkBalance(tx *chain.Transaction) error {
 	if taken {
 		later = later[1:]
 	}
-	left := spendable(s.account.Balance)
-	for _, e := range s.list[:at] {
-		left.pay(e.tx) // there is enough, or e would not be here
+	earlier := s.spent // A new transaction usually goes to the end, and then the list is not read.
+	for _, e := range s.list[at:] {
+		earlier -= debitOf(e.tx)
 	}
+	left := spendable(s.account.Balance - earlier) // there is enough, or those entries would not be here
 	before, others := left, at
 	ok := left.pay(tx)
 	for _, e := range later {

@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
@@ -138,7 +139,10 @@ func cluster(b *testing.B, w *workload, count int) []*node.Node {
 func (w *workload) fillPool(b *testing.B, l *ledger.Ledger, txs []*chain.Transaction) {
 	b.Helper()
 	for _, tx := range txs {
-		own := chain.NewTransaction(*tx)
+		own, err := w.rules.DecodeUnverified(bytes.Clone(tx.Raw())) // A built one would make each node decode its block again.
+		if err != nil {
+			b.Fatal(err)
+		}
 		if err := w.rules.VerifyTransactions([]*chain.Transaction{own}); err != nil {
 			b.Fatal(err)
 		}
