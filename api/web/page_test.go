@@ -155,6 +155,51 @@ func TestForksShowAReorg(t *testing.T) {
 	b.checkPage(nodes[0].url)
 }
 
+// TestLongSideBranchKeepsTheViewsSmall has a slow branch of 400 blocks, which loses against a few faster ones.
+func TestLongSideBranchKeepsTheViewsSmall(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	p := params()
+	p.InitialDifficulty = 1
+	n := cluster(t, p, "lp2pnode/1.0 (one)")[0]
+	branch := func(at chain.State, count int, gap uint64) chain.State {
+		for range count {
+			block := n.seal(at.NextHeader(n.minerAddress(3), "", at.Tip.Timestamp+gap), nil)
+			if _, err := n.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, block); err != nil {
+				t.Fatal(err)
+			}
+			at = at.Extend(&block.Header)
+		}
+		return at
+	}
+	genesis := n.Ledger().Tip()
+	branch(genesis, 400, p.BlockIntervalMS)
+	fork := branch(genesis, 8, 1)
+	branch(fork, 2, 1)
+	ordinary := branch(fork, 1, 2)
+	if tip := n.Ledger().Tip().Tip; tip.Height != 10 {
+		t.Fatalf("the tip has the height %d", tip.Height)
+	}
+
+	b.open(n.url + "/#/forks")
+	b.awaitText(".branches li.best", "the most: this is the best chain")
+	b.awaitText(".reorg", "The last 200 reverted blocks had no transactions. The transactions of 200 earlier blocks are not counted here.")
+	sides := eval[[]string](b, `[...document.querySelectorAll(".branches li.side")].map((e) => e.textContent).sort()`)
+	isCut := len(sides) == 2 && strings.HasSuffix(sides[0], "on a side branch that may go on above this height")
+	if !isCut || !strings.HasPrefix(sides[1], itoa(int(ordinary.Tip.Height))) || !strings.HasSuffix(sides[1], "hashes behind") {
+		t.Errorf("want a cut branch and an ordinary one, got %q", sides)
+	}
+	if rows := eval[int](b, `document.querySelectorAll(".tree-rows li").length`); rows > 100 {
+		t.Errorf("the tree has %d rows", rows)
+	}
+	b.view("#/network")
+	b.awaitText(".blocks .tip", "10")
+	for _, url := range b.requests() {
+		if strings.Contains(url, "/v1/forks") && !strings.Contains(url, "&to=") {
+			t.Errorf("the page has asked for %s", url)
+		}
+	}
+}
+
 // slash presses / to go to the search field. DevTools would type the letter although the page handles
 // the key, so the test sends the event itself.
 func (b *tab) slash() {

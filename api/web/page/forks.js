@@ -5,6 +5,7 @@ import { get } from "./api.js";
 import { fill, h, s, setText, throttled, update } from "./dom.js";
 import { clock, count, duration, origin, plural, rough } from "./format.js";
 import { minerName, nodeLabel, nodeNames, watchNodes } from "./names.js";
+import { blocksNearTip } from "./neartip.js";
 import { describe, transactionMove, transactionSummary } from "./reorg.js";
 import { branches, followedTip, layOut, seenBy } from "./tree.js";
 import { ifMined, traits } from "./traits.js";
@@ -37,7 +38,7 @@ export async function show(app, main, args, signal) {
       ifMined("Two miners can find a block at the same time", "A validator can miss the block before its turn")
         + `, which gives two branches. Every node follows the branch with the most ${ifMined("work", "blocks")}`
         + (live.status?.final ? " among those that contain the last final block, " : ", ")
-        + "and the transactions of the other one return to the mempool. "
+        + "and the transactions of the other one return to the mempool if they are still valid. "
         + "This page shows all blocks that this node has received, including those of side branches."),
     h("div", { class: "forkgrid" },
       h("div", {},
@@ -51,6 +52,7 @@ export async function show(app, main, args, signal) {
   let blocks = [];
   /** @type {number[]} */
   let times = [];
+  let highest = Infinity; // the highest height that was read near the tip
   let pinned = false; // the slider is not at its end
   let drawn = "";
   let names = nodeNames([]);
@@ -65,6 +67,7 @@ export async function show(app, main, args, signal) {
     const listsTip = to === null || to >= (live.status?.height ?? 0);
     const rows = layOut(then, now).map((r) => ({ ...r, tip: r.tip && listsTip }));
     const ends = branches(then, now);
+    const compared = ends.filter((b) => b.tip.best || b.tip.height < highest);
     setText(when, pinned ? clock(at) : "now");
     slider.setAttribute("aria-valuetext", pinned ? `${clock(at)}, ${plural(then.length, "block")}` : "now");
     const key = rows.map((r) => r.block.hash + r.lane + r.best).join()
@@ -76,7 +79,8 @@ export async function show(app, main, args, signal) {
           traits.byTurns ? h("span", {}, b.best ? " is the best chain" : " is a side branch") : h("span", {},
             " work ",
             h("b", {}, rough(Number(b.tip.work))),
-            standing(b, ends, to !== null)))));
+            standing(b, compared, to !== null || !compared.includes(b))),
+          !compared.includes(b) && h("span", {}, " that may go on above this height"))));
     if (key === drawn) return;
     drawn = key;
     update(list, rows.map((r) => blockItem(r, live.status, names)));
@@ -88,7 +92,8 @@ export async function show(app, main, args, signal) {
   };
 
   const load = async () => {
-    blocks = await get(`/v1/forks?depth=${DEPTH}` + (to === null ? "" : "&to=" + to), signal);
+    if (to === null) ({ blocks, highest } = await blocksNearTip(live.status?.height ?? 0, DEPTH, signal));
+    else blocks = await get(`/v1/forks?depth=${DEPTH}&to=${to}`, signal);
     times = [...new Set(blocks.map((b) => Date.parse(b.seen)))].sort((a, b) => a - b);
     const was = pinned ? times.findIndex((t) => t >= Number(slider.dataset.at)) : times.length - 1;
     slider.max = String(Math.max(0, times.length - 1));
@@ -244,10 +249,10 @@ async function reorgDetails(r, open, label, signal) {
       h("p", { class: "run side" }, branchLinks(full.old)),
       h("h4", {}, "New blocks"),
       h("p", { class: "run best" }, branchLinks(full.new)),
-      h("p", {}, transactionSummary(list)),
+      h("p", {}, transactionSummary(list, full.old)),
       list.length > 0 && h("ul", { class: "moved" },
         list.slice(0, 50).map((m) => h("li", {}, txLink(m.id), " ", transactionMove(m)))),
-      list.length > 50 && h("p", { class: "quiet" }, `and ${count(list.length - 50)} more`));
+      list.length > 50 && h("p", { class: "quiet" }, "Only the first 50 are listed."));
   };
   const details = h("details", { class: "reorg", open, toggle: () => { more().catch(() => {}); } },
     h("summary", {}, `${clock(r.at)}: ${plural(r.old.length, "block")} reverted, ${count(r.new.length)} added`),

@@ -7,6 +7,7 @@ import { ago, count, duration, nodeName, plural, rough, short } from "./format.j
 import { howToJoin } from "./join.js";
 import { knownNodes, nodeLabel, nodeNames } from "./names.js";
 import { nodeBalance } from "./nodecoins.js";
+import { blocksNearTip } from "./neartip.js";
 import { nodeMap } from "./nodemap.js";
 import { activeGaps } from "./pace.js";
 import { recentTransactions } from "./recent.js";
@@ -212,8 +213,8 @@ function nodeFacts(st, estimate) {
  * @param {AbortSignal} signal
  */
 async function drawNetwork(map, topic, live, signal) {
-  /** @type {[import("./api.js").BlockInfo[], import("./api.js").Peer[]]} */
-  const [blocks, peers] = await Promise.all([get(`/v1/forks?depth=${map.depth()}`, signal), get("/v1/peers", signal)]);
+  /** @type {[{blocks: import("./api.js").BlockInfo[]}, import("./api.js").Peer[]]} */
+  const [{ blocks }, peers] = await Promise.all([blocksNearTip(live.status?.height ?? 0, map.depth(), signal), get("/v1/peers", signal)]);
   const st = live.status;
   if (st === null || signal.aborted) return;
   const best = blocks.filter((b) => b.best).pop();

@@ -49,16 +49,22 @@ const STATES_NOW = /** @type {[string, string][]} */ ([
 ]);
 
 /**
- * Summarises what happened to the reverted transactions.
- * @param {RevertedTransaction[]} list
+ * Summarises what happened to the reverted transactions. The node lists only the last blocks of a long branch, and only the
+ * first transactions of those.
+ * @param {RevertedTransaction[]} list @param {import("./api.js").Branch} branch the reverted one
  */
-export function transactionSummary(list) {
-  if (list.length === 0) return "The reverted blocks had no transactions.";
+export function transactionSummary(list, { length, blocks = [] }) {
+  const unread = length - blocks.length;
+  const which = unread > 0 ? `The last ${count(blocks.length)} reverted blocks` : "The reverted blocks";
+  const rest = unread > 0 ? ` The transactions of ${plural(unread, "earlier block")} are not counted here.` : "";
+  const total = blocks.reduce((sum, b) => sum + b.tx_count, 0);
+  if (total === 0) return `${which} had no transactions.${rest}`;
   const parts = STATES_NOW
     .map(([state, words]) => [list.filter((m) => m.state === state).length, words])
     .filter(([n]) => n !== 0)
     .map(([n, words]) => `${n} ${words}`);
-  return `The reverted blocks had ${plural(list.length, "transaction")}: ${parts.join(", ")}.`;
+  const listed = list.length < total ? `. Of the first ${count(list.length)}` : "";
+  return `${which} had ${plural(total, "transaction")}${listed}: ${parts.join(", ")}.${rest}`;
 }
 
 /**

@@ -131,9 +131,13 @@ test("reverted transactions are summarised and described", () => {
     { id: "1", was, state: "included", now: { height: 10, block: "c".repeat(64), index: 1 } },
     { id: "2", was, state: "pending" }, { id: "3", was, state: "replaced" }, { id: "4", was, state: "included", now: was },
   ];
-  assert.equal(transactionSummary(list), "The reverted blocks had 4 transactions: 2 on the best chain again, 1 waiting in the mempool, 1 replaced by another transaction.");
-  assert.equal(transactionSummary(list.slice(1, 2)), "The reverted blocks had 1 transaction: 1 waiting in the mempool.");
-  assert.match(transactionSummary([]), /had no transactions/);
+  const branch = (/** @type {number} */ length, /** @type {number[]} */ ...counts) => /** @type {any} */ ({ length, blocks: counts.map((n) => ({ tx_count: n })) });
+  assert.equal(transactionSummary(list, branch(2, 1, 3)), "The reverted blocks had 4 transactions: 2 on the best chain again, 1 waiting in the mempool, 1 replaced by another transaction.");
+  assert.equal(transactionSummary(list.slice(1, 2), branch(1, 1)), "The reverted blocks had 1 transaction: 1 waiting in the mempool.");
+  assert.equal(transactionSummary([], branch(1, 0)), "The reverted blocks had no transactions.");
+  assert.equal(transactionSummary([], branch(13, 0, 0)), "The last 2 reverted blocks had no transactions. The transactions of 11 earlier blocks are not counted here.");
+  assert.equal(transactionSummary(list.slice(1, 3), branch(3, 4, 3)), "The last 2 reverted blocks had 7 transactions. "
+    + "Of the first 2: 1 waiting in the mempool, 1 replaced by another transaction. The transactions of 1 earlier block are not counted here.");
   assert.match(transactionMove(list[0]), /was in block 8 .*, is now in block 10/);
   assert.match(transactionMove(list[1]), /is now waiting in the mempool/);
 });
