@@ -330,7 +330,8 @@ func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 		if err != nil {
 			return err
 		}
-		batch, _, err := f.ledger.reorgTo(best.Tip.Cursor(), nil)
+		batch, done, err := f.ledger.prepareSwitch(chain.FromFinality, best.Tip.Cursor(), nil)
+		defer done()
 		var invalid *branchError
 		if errors.As(err, &invalid) && !slices.Contains(invalid.branch, c.Hash) {
 			f.ledger.verifier.markBranchInvalid(invalid)

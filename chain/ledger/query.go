@@ -3,6 +3,7 @@ package ledger
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -70,12 +71,19 @@ var ErrUnknownCursor = errors.New("unknown cursor: no such block was ever on thi
 
 // Since returns what happened to the best chain since a cursor, at most n steps, reverted
 // blocks first, and the cursor after them. Its error matches ErrUnknownCursor if the cursor
-// was never here.
+// was never here. The caller must not change the transactions of the blocks.
 func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var steps []chain.Step
 	add := func(hash chain.Hash, revert bool) error {
+		// A reverted block has to come from the store, which knows whether it was removed since.
+		if !revert && r.lastFull != nil && r.lastFull.Hash == hash {
+			own := *r.lastFull
+			own.Transactions = slices.Clone(own.Transactions)
+			steps = append(steps, chain.Step{Block: &own})
+			return nil
+		}
 		b, err := r.store.Block(hash)
 		if err != nil {
 			return fmt.Errorf("read block %s: %w", hash, err)

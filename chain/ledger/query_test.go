@@ -173,7 +173,7 @@ func TestTransactionsAreReadWhileTheLedgerIsBusy(t *testing.T) {
 			asked++
 		}
 	}
-	if _, _, err := w.ledger.Since(w.blocks["g"].Cursor(), 1); err != nil || asked == 0 {
+	if _, _, err := w.ledger.Since(w.blocks["a"].Cursor(), 1); err != nil || asked == 0 {
 		t.Errorf("want a block and answers meanwhile, got %d answers and error %v", asked, err)
 	}
 }

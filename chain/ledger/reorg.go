@@ -26,12 +26,41 @@ func (e *branchError) Unwrap() error { return e.err }
 // reorgTo returns the changes that lead from the tip to another block, stored or staged,
 // and the accounts after it. With mu held.
 func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *overlay, error) {
-	var batch store.Batch
-	accounts := newOverlay(l.accounts.get)
 	branch, fork, err := l.branchTo(to, staged)
 	if err != nil {
-		return batch, accounts, err
+		return store.Batch{}, nil, err
 	}
+	return l.executeBranch(branch, fork, staged)
+}
+
+// deepReorg is the number of reverted and applied blocks above which a reorg gets a warning.
+const deepReorg = 10_000
+
+// prepareSwitch is reorgTo for a caller that is going to commit the changes, and that calls done afterwards. The ledger does nothing
+// else meanwhile, which can take minutes, so a very deep reorg is announced, unless the user is importing blocks. With mu held.
+func (l *Ledger) prepareSwitch(origin chain.Origin, to chain.Cursor, staged []stagedBlock) (batch store.Batch, done func(), err error) {
+	done = func() {}
+	branch, fork, err := l.branchTo(to, staged)
+	if err != nil {
+		return batch, done, err
+	}
+	reverts := l.Tip().Tip.Height - fork.Height
+	isDeep := reverts > 0 && reverts+uint64(len(branch)) > deepReorg
+	if isDeep && origin != chain.FromImport {
+		l.log.Warn("beginning a very deep reorg, which may take minutes and much memory", "reverts", reverts, "applies", len(branch),
+			"fix", "if the node cannot finish, stop it, move only its chain directory away and restart it, which abandons the transactions of the old branch")
+	}
+	if isDeep && l.makeRoom != nil {
+		done = l.makeRoom()
+	}
+	batch, _, err = l.executeBranch(branch, fork, staged)
+	return batch, done, err
+}
+
+// executeBranch is reorgTo for the result of branchTo. With mu held.
+func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []stagedBlock) (store.Batch, *overlay, error) {
+	var batch store.Batch
+	accounts := newOverlay(l.accounts.get)
 	for height := l.Tip().Tip.Height; height > fork.Height; height-- {
 		r, err := l.store.BlockWithUndoData(height)
 		if err != nil {
@@ -129,6 +158,11 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	if l.onStored != nil {
 		for _, b := range batch.Put {
 			l.onStored(b.Block)
+		}
+	}
+	for _, applied := range batch.Apply {
+		if len(applied.Block.Transactions) > 0 {
+			l.lastFull = applied.Block
 		}
 	}
 	l.notePairs(&batch)

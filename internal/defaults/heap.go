@@ -23,7 +23,22 @@ var cacheInLimit atomic.Int64
 func LimitHeap(heap, cache int64, memory uint64) {
 	limit := heapLimit(heap, cache, memory, cacheIsInHeap)
 	cacheInLimit.Store(limit - heap)
+	liftedLimit.Store(max(limit, int64(memory/2)))
 	debug.SetMemoryLimit(limit)
+}
+
+// liftedLimit is the limit during LiftHeapLimit, or 0 if this package does not limit the heap.
+var liftedLimit atomic.Int64
+
+// LiftHeapLimit lets the heap take half of the memory, for work that has to hold more than the usual limit. Above its limit, the
+// collector never rests, which makes such work many times slower. It changes nothing unless LimitHeap has set the limit.
+func LiftHeapLimit() (restore func()) {
+	lifted := liftedLimit.Load()
+	if lifted == 0 {
+		return func() {}
+	}
+	usual := debug.SetMemoryLimit(lifted)
+	return func() { debug.SetMemoryLimit(usual) }
 }
 
 // HeapBesideCache returns the limit of the Go heap without what LimitHeap has added for the cache.

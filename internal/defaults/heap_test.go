@@ -32,3 +32,19 @@ func TestRequestsGetNoPartOfTheCache(t *testing.T) {
 		t.Errorf("got %d MiB", got/mib)
 	}
 }
+
+func TestOnlyTheProgramsOwnHeapLimitIsLifted(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1024 * mib))
+	limitWhileLifted := func() int64 {
+		defer LiftHeapLimit()()
+		return debug.SetMemoryLimit(-1)
+	}
+	liftedLimit.Store(0)
+	if got := limitWhileLifted(); got != 1024*mib {
+		t.Errorf("the limit of an embedding program has become %d", got)
+	}
+	LimitHeap(512*mib, 0, 8192*mib)
+	if got, after := limitWhileLifted(), debug.SetMemoryLimit(-1); got != 4096*mib || after != 512*mib {
+		t.Errorf("the limit is %d while it is lifted, and then %d", got, after)
+	}
+}
