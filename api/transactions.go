@@ -13,6 +13,8 @@ import (
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
@@ -21,7 +23,7 @@ type transactionInput struct {
 }
 
 // transaction returns the state of a transaction. An unknown one is in state unknown.
-func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output[client.TxStatus], error) {
+func (h *handlers) transaction(ctx context.Context, in *transactionInput) (*output[client.TxStatus], error) {
 	s, err := h.node.Ledger().Transactions().Status(in.ID)
 	if err == nil && s.State == ledger.TxUnknown {
 		err = cannotDeny(h.node)
@@ -44,9 +46,20 @@ func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output
 		}
 	case ledger.TxIncluded:
 		out.Included = &client.TxIncluded{Location: client.Location(s.Location), Confirmations: s.Confirmations, Final: h.isFinal(s.Location.Height)}
+	default:
+		if lookup := lookupStateOf(ctx); lookup != nil && h.isRefusedForGood(in.ID) {
+			lookup.response.SetHeader(chainview.RefusedHeader, "yes")
+		}
 	}
 	out.Organisation, err = nameOf(h.node, s.Transaction)
 	return ok(out), err
+}
+
+// isRefusedForGood reports whether the ledger has ended, or a rule other than that of the balance has taken a transaction
+// out of the pool.
+func (h *handlers) isRefusedForGood(id chain.Hash) bool {
+	removal, _ := h.node.Ledger().Pool().Removal(id)
+	return removal.Why != "" || ending.Holds(h.node.Ledger())
 }
 
 // isFinal reports whether validators made the block of the best chain at a height final.

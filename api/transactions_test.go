@@ -304,7 +304,7 @@ func TestWaitForReturnsWhenTheTransactionIsReplaced(t *testing.T) {
 			asked++
 		})
 		var lost *client.DroppedError
-		if !errors.As(err, &lost) || lost.Status.State != client.StateReplaced || lost.Status.ReplacedBy != next.ID() || !strings.HasSuffix(err.Error(), "send this one again with the next nonce") {
+		if !errors.As(err, &lost) || lost.Status.State != client.StateReplaced || lost.Status.ReplacedBy != next.ID() || !strings.HasSuffix(err.Error(), "the chain takes only one of the two") {
 			t.Errorf("replaced after request %d: got %v", request, err)
 		}
 	}

@@ -160,7 +160,7 @@ type Reorg struct {
 	ForkWork     chain.Work            `json:"fork_work" doc:"of the chain up to that block, a decimal"`
 	Old          Branch                `json:"old" doc:"the reverted branch"`
 	New          Branch                `json:"new" doc:"the branch that became the best chain"`
-	Transactions []RevertedTransaction `json:"transactions,omitempty" doc:"of the reverted branch, at most 1000"`
+	Transactions []RevertedTransaction `json:"transactions,omitempty" doc:"the first 1000 of those in the listed blocks of the reverted branch, which are its last 200"`
 }
 
 // Branch is one side of a fork.

@@ -215,6 +215,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	if r.stale == "" {
 		c.noteCutOff(resp.Header)
 		c.noteKnownBehind(resp.Header)
+		chainview.NoteRefusal(ctx, resp.Header)
 	}
 	if err == nil {
 		err = c.checkResponse(resp, path, wantType)

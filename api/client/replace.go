@@ -28,7 +28,7 @@ func compareNonces(a, b *chain.Transaction) int { return cmp.Compare(a.Nonce, b.
 
 // Replace signs a pending transaction again with a higher fee, and waits like Send. The nonce stays,
 // so the chain takes only one of the two. A Sender that waits for the old one accepts the new one.
-// Records in SenderConfig.Dir that the node lacks count as pending.
+// Records in SenderConfig.Dir that the node lacks count as pending, and so does a payment there that id names.
 //
 // The zero id means all of the key's transactions with a lower fee, among the first 1,000 of the
 // pool. If the node does not accept a replacement, Replace returns only an error.
@@ -61,6 +61,7 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 			items[i].State = SendUnknown
 		}
 	}
+	s.keepReplacements(ctx, rules, txs)
 	return s.await(ctx, opts, items)
 }
 

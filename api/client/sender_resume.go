@@ -12,7 +12,7 @@ import (
 // Resume continues a transaction whose outcome is not known, and waits like Send. It takes the
 // transaction from SenderConfig.Dir or from the node. The nonce stays, so you can repeat the call.
 //
-// The zero id means all records in SenderConfig.Dir. If Resume cannot begin, it returns only an error.
+// The zero id means all records in SenderConfig.Dir, but no payment. If Resume cannot begin, it returns only an error.
 func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([]Sent, error) {
 	ctx = KeepTrying(ctx, s.cfg.RetryFor, nil)
 	rules, err := s.fetchRules(ctx)
@@ -47,19 +47,45 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	return s.await(ctx, opts, items)
 }
 
-// stored returns the record of the outbox with an id, or all for the zero id, by nonce and age.
+// stored returns the transaction of the outbox with an id. For the zero id, it returns all records by nonce and age, except
+// those whose replacements are there too.
 func (s *Sender) stored(ctx context.Context, rules *chain.Rules, id chain.Hash) (txs []*chain.Transaction, err error) {
 	box := outbox.New(s.boxDir(rules), rules)
 	if err := box.Lock(ctx, s.cfg.RetryFor); err != nil {
 		return nil, err
 	}
 	defer box.Unlock()
-	for _, e := range box.Entries() {
-		if e.To == "" && (id == chain.Hash{} || id == e.ID()) {
+	entries := box.Entries()
+	for i, e := range entries {
+		isAmongAll := id == chain.Hash{} && e.To == "" && !isReplacedBy(entries[i+1:], e.Transaction)
+		if isAmongAll || id == e.ID() {
 			txs = append(txs, e.Transaction)
 		}
 	}
 	return txs, nil
+}
+
+// isReplacedBy reports whether one of the entries that follow a record in the outbox is that record with a higher fee.
+func isReplacedBy(later []outbox.Entry, tx *chain.Transaction) bool {
+	for _, e := range later {
+		if e.Nonce != tx.Nonce {
+			break
+		}
+		if e.To == tx.To && e.Data == tx.Data && e.Fee > tx.Fee {
+			return true
+		}
+	}
+	return false
+}
+
+// keepReplacements adds transactions to the outbox, so that Resume finds them by their own ids if a node drops them. They
+// are on their way already, and the entries of their originals hold their nonces, so a failure is no reason to stop.
+func (s *Sender) keepReplacements(ctx context.Context, rules *chain.Rules, txs []*chain.Transaction) {
+	box := outbox.New(s.boxDir(rules), rules)
+	if box.Lock(ctx, lockWait) == nil {
+		defer box.Unlock()
+		_, _ = box.Add(txs)
+	}
 }
 
 // unsent is like stored, for the nonces from the node's next one on. The latest come first.

@@ -67,29 +67,36 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 	if ended := ending.Err(p.ledger); ended != nil && removal.Reason != "" && removal.Reason != mempool.RemovedReplaced {
 		return TxStatus{State: TxExpired, Detail: ended.Error()}, nil
 	}
-	again := "send it again with a higher fee"
-	if p.ledger.rules.Params.Organisations != nil { // no fee helps
-		again = "send it again"
-	}
 	switch removal.Reason {
+	case "":
+		return TxStatus{State: TxUnknown}, nil
 	case mempool.RemovedReplaced:
-		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce; to have both, send this one again with the next nonce"}, nil
-	case mempool.RemovedExpired:
-		if p.ledger.rules.Params.Validators == nil {
-			again += ", unless it is a record that waited behind a missing nonce, which its outbox submits again"
-		}
-		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; " + again}, nil
-	case mempool.RemovedEvicted:
-		return TxStatus{State: TxExpired, Detail: "the mempool was full; " + again}, nil
-	case mempool.RemovedRevoked:
-		return TxStatus{State: TxExpired, Detail: "its key may no longer write: " + removal.Why}, nil
-	case mempool.RemovedInvalid:
-		if removal.Why != "" {
-			return TxStatus{State: TxExpired, Detail: "the system account no longer accepts this governance transaction: " + removal.Why}, nil
-		}
-		return TxStatus{State: TxExpired, Detail: "its sender's balance no longer pays for it; send it again when the balance does"}, nil
+		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce, and the chain takes only one of the two"}, nil
 	}
-	return TxStatus{State: TxUnknown}, nil
+	return TxStatus{State: TxExpired, Detail: explainRemoval(removal, p.ledger.rules.Params)}, nil
+}
+
+// explainRemoval says why a transaction has left the pool, and what holds for every client then. Another node or an outbox may
+// still have the transaction, so only the same nonce excludes a second copy. It advises nothing if a rule refuses the transaction.
+func explainRemoval(removal mempool.Removal, params chain.Params) string {
+	const retry = "it may still reach the chain, so a program makes no new transaction, but submits the same bytes again"
+	orFee := ", or signs the same nonce with a higher fee"
+	if params.Organisations != nil { // No fee helps there.
+		orFee = ""
+	}
+	switch {
+	case removal.Reason == mempool.RemovedExpired:
+		return "it waited too long for a block; " + retry + orFee
+	case removal.Reason == mempool.RemovedEvicted:
+		return "the mempool was full; " + retry + orFee
+	case removal.Reason == mempool.RemovedRevoked:
+		return "its key may no longer write: " + removal.Why
+	case removal.Why == "":
+		return "its sender's balance no longer pays for it; " + retry + " when the balance does"
+	case len(params.Validators) == 0: // Only such a chain has a program's rules, and only the others have governance transactions.
+		return "a rule of this chain's program refuses it, so no block can include it: " + removal.Why
+	}
+	return "the system account no longer accepts this governance transaction: " + removal.Why
 }
 
 // AccountInfo is an account at the tip, with its transactions in the pool.

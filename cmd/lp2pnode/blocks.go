@@ -143,8 +143,23 @@ the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 				miners = c.askNames(ctx, node, status)
 			}
 		}
-		return show(c, func(out *printer, b *chain.Block) { printBlock(out, b, names, miners, params.ByTurns()) })(b, err)
+		isSide := false
+		if err == nil && !isHeight(ref) && ref != "latest" { // Those always name a block of the best chain.
+			isSide, err = isOnSideBranch(ctx, node, b)
+		}
+		return show(c, func(out *printer, b *chain.Block) {
+			if isSide {
+				out.row("state", "on a side branch, not on the best chain")
+			}
+			printBlock(out, b, names, miners, params.ByTurns())
+		})(b, err)
 	})
+}
+
+// isOnSideBranch reports whether the best chain has another block at the height of a block, or none.
+func isOnSideBranch(ctx context.Context, node *client.Client, b *chain.Block) (bool, error) {
+	best, err := node.Headers(ctx, b.Height, 1)
+	return err == nil && (len(best) == 0 || best[0].Hash != b.Hash), err
 }
 
 // printBlock shows a block. names is nil on a chain without organisations.

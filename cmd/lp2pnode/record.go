@@ -51,7 +51,7 @@ who have no node, and --proof writes it as a single HTML file that they can open
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait until the record is settled, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID` to --fee. Pass all to raise all of them.")
-	cmd.Flags().StringVar(&r.resume, "resume", "", "Resume your interrupted record with this `ID`. Pass all to resume all of them.")
+	cmd.Flags().StringVar(&r.resume, "resume", "", "Resume your interrupted or dropped record or payment with this `ID`. Pass all to resume all records.")
 	r.batch.addFlags(cmd)
 	r.proof.target.addFlag(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
@@ -203,6 +203,7 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 		return usagef("--replace needs the new fee: pass --fee AMOUNT")
 	}
 	var t chain.Transaction
+	r.continues = true
 	if err := r.prepare(ctx, &t); err != nil {
 		return err
 	}

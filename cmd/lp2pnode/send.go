@@ -71,6 +71,7 @@ type sender struct {
 	waitBriefly  bool   // without --wait, wait while validators make blocks final within seconds
 	once         bool   // see client.SendOptions
 	needsReceipt bool   // the command uses the receipt, even if its job writes none
+	continues    bool   // it resumes or replaces transactions, so the outbox has even a payment
 	asNode       bool   // without --key, the node's own key signs
 
 	planned       int  // transactions of a job that sends in several calls
@@ -136,7 +137,7 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		return tx, r.Err
 	case s.once:
 		return tx, s.repeatToContinue(ctx, r.Err)
-	case r.Transaction.To == "":
+	case r.Transaction.To == "" || s.continues:
 		return tx, s.continueWith(ctx, r.Err, s.resumeCommand(tx.ID.String()))
 	}
 	return tx, s.continueWith(ctx, r.Err, fmt.Sprintf("lp2pnode tx %s%s", tx.ID, s.keys.nodeFlags()))

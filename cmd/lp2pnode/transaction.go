@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 func newTx(c *cli) *cobra.Command {
@@ -26,13 +28,16 @@ be abbreviated as in the lists, or to a prefix.
 With --wait, the command waits until the transaction has the given number of confirmations, or until
 it is finalized. On a chain with validators, no node ever reverts a finalized block. Under rules 2,
 confirmations count only once the block is finalized. The command fails if the transaction is
-replaced, expires or is unknown to the node.`,
+replaced, expires or is unknown to the node.
+
+Do not send such a transaction again, because it may still reach the chain. The command shows how to
+resume it instead, which cannot make a second copy.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
-		ctx = waitWhileBehind(ctx)
+		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
 			return err
@@ -44,17 +49,29 @@ replaced, expires or is unknown to the node.`,
 		if err != nil {
 			return err
 		}
+		withAdvice := func(err error) error {
+			if isRefused() {
+				return err
+			}
+			return fmt.Errorf("%w; to send it without the risk of a second copy, run %s, with --key unless your default key has signed it", err, c.resumeCommandOf(id))
+		}
 		var status *client.TxStatus
 		if confirmations > 0 {
 			w := newWaiter(c, node, id)
 			w.timeout, w.final = timeout, confirmations == client.UntilFinal
 			status, err = w.wait(ctx, confirmations, waitText(confirmations))
+			if _, isDropped := errors.AsType[*client.DroppedError](err); isDropped || errors.Is(err, errStillUnknown) {
+				return withAdvice(err)
+			}
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
 		text := func(out *printer, s *client.TxStatus) {
 			printTx(out, s, hasOrganisations(ctx, node))
 			printTheft(ctx, out, node, s)
+			if isDropped := s.State == client.StateExpired || s.State == client.StateReplaced; isDropped && !isRefused() {
+				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))
+			}
 		}
 		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
@@ -63,8 +80,13 @@ replaced, expires or is unknown to the node.`,
 			c.settings.warnings.discard()
 			return notYet(node, "transaction "+id.String(), status.Behind)
 		}
-		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.Redacted(), id)
+		return withAdvice(fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api", node.Redacted(), id))
 	})
+}
+
+// resumeCommandOf is sender.resumeCommand for a transaction that the node no longer has, so that its key is not known.
+func (c *cli) resumeCommandOf(id chain.Hash) string {
+	return fmt.Sprintf("lp2pnode record --resume %s --wait%s", id, c.nodeFlags())
 }
 
 // parseWait reads --wait: a number of confirmations, or final.

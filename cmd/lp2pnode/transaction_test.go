@@ -309,20 +309,22 @@ func TestWaitEndsIfTheNodeDoesNotKnowTheTransaction(t *testing.T) {
 // TestWaitExplainsWhyItStops checks one line for each state.
 func TestWaitExplainsWhyItStops(t *testing.T) {
 	id, other := chain.Hash{1}, chain.Hash{2}
+	advice := fmt.Sprintf("; to send it without the risk of a second copy, run lp2pnode record --resume %s --wait --api 'URL', with --key unless your default key has signed it", id)
 	for _, row := range []struct{ status, want string }{
 		{
-			fmt.Sprintf(`"state":"replaced","replaced_by":%q,"detail":"send it again"`, other),
-			fmt.Sprintf("lp2pnode: transaction %s was replaced by %s: send it again\n", id, other),
+			fmt.Sprintf(`"state":"replaced","replaced_by":%q,"detail":"it has lost"`, other),
+			fmt.Sprintf("lp2pnode: transaction %s was replaced by %s: it has lost%s\n", id, other, advice),
 		},
-		{`"state":"expired","detail":"pay more"`, fmt.Sprintf("lp2pnode: transaction %s has left the mempool: pay more\n", id)},
+		{`"state":"expired","detail":"pay more"`, fmt.Sprintf("lp2pnode: transaction %s has left the mempool: pay more%s\n", id, advice)},
 		{
 			`"state":"pending","pending":{"position":0,"waiting":false}`,
 			fmt.Sprintf("%s: pending, 0 before it; waiting for 2 confirmations\n"+
 				"no new blocks: this node does not mine, and it has no peers. Mining is paused: waiting for a known peer\nlp2pnode: transaction %s still waits for 2 confirmations after 50ms\n", "010000…000000", id),
 		},
 	} {
-		code, out, errs := execute(t, nil, "tx", id.String(), "--wait", "2", "--timeout", "50ms", "--api", nodeWithTx(t, id, row.status))
-		if code != exitFailure || errs != row.want || out != "" {
+		url := nodeWithTx(t, id, row.status)
+		code, out, errs := execute(t, nil, "tx", id.String(), "--wait", "2", "--timeout", "50ms", "--api", url)
+		if code != exitFailure || strings.Replace(errs, url, "URL", 1) != row.want || out != "" {
 			t.Errorf("%s: exit status %d, %q, %q", row.status, code, out, errs)
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -37,6 +38,9 @@ const (
 	checkInterval = 5 * time.Second
 	firstCheck    = time.Second
 )
+
+// errStillUnknown is a part of the error of a wait for a transaction that has not arrived.
+var errStillUnknown = errors.New("still does not know")
 
 func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
 	return &waiter{flags: c.nodeFlags(), node: node, id: id, arrival: 30 * time.Second, due: time.Now().Add(firstCheck), line: c.progress("")}
@@ -100,7 +104,7 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 			cancel(notYet(w.node, "transaction "+w.id.String(), s.Behind))
 			return
 		}
-		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.Redacted(), w.id, w.arrival))
+		cancel(fmt.Errorf("the node at %s %w transaction %s after %s", w.node.Redacted(), errStillUnknown, w.id, w.arrival))
 	}
 	var checker sync.WaitGroup
 	checker.Go(func() {

@@ -120,7 +120,7 @@ func printEvent(c *cli, e *client.Event, w watched) error {
 			why = "another branch has won"
 		}
 		if e.Header.TxCount > 0 {
-			why += "; " + count(e.Header.TxCount, "transaction") + " returned to the mempool"
+			why += "; it had " + count(e.Header.TxCount, "transaction")
 		}
 		shade, columns = screen.Magenta, []string{fmt.Sprintf("reverted block %d", e.Header.Height), e.Header.Hash.String(), why}
 	case client.EventTransaction:

@@ -26,7 +26,7 @@ func TestWatchShowsEachKindOfEvent(t *testing.T) {
 	}
 	lines := strings.Split(b.String(), "\n")
 	for i, want := range []string{
-		`by ann  "desk-7�[2J"  2 transactions`, "another branch has more work; 2 transactions returned to the mempool", "from ann  7 to ben  rent�", "desk-8  ", "final block 6",
+		`by ann  "desk-7�[2J"  2 transactions`, "another branch has more work; it had 2 transactions", "from ann  7 to ben  rent�", "desk-8  ", "final block 6",
 	} {
 		if i >= len(lines) || !strings.Contains(lines[i], want) {
 			t.Errorf("line %d: want %q in %q", i, want, lines)

@@ -1,0 +1,335 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// payer is a user with one block reward, whose node can be restarted at its address, and has a clock that the test moves.
+type payer struct {
+	t       *testing.T
+	cfg     node.Config
+	node    *node.Node
+	handler atomic.Pointer[api.Server]
+	ahead   atomic.Int64 // the time by which the node's clock is ahead
+	env     []string
+	address chain.Address
+}
+
+var (
+	richSeed = bytes.Repeat([]byte{7}, 32)
+	hexID    = regexp.MustCompile(`[0-9a-f]{64}`)
+	advised  = regexp.MustCompile(`lp2pnode (record --resume [^,\n]*)`)
+)
+
+func newPayer(t *testing.T, change ...func(*node.Config)) *payer {
+	p := &payer{t: t, cfg: nodetest.Config()}
+	p.cfg.Mine = true // so that it needs no peers; it does not run
+	p.cfg.DataDir = "data"
+	p.cfg.FS = vfs.NewMem()
+	p.cfg.Params.InitialDifficulty = 1
+	p.cfg.Params.BlockIntervalMS = 20 * 60 * 1000
+	p.cfg.Params.Allocations = map[chain.Address]uint64{p.rich(): 1 << 40}
+	p.cfg.Now = func() time.Time { return time.Now().Add(time.Duration(p.ahead.Load())) }
+	for _, f := range change {
+		f(&p.cfg)
+	}
+	p.restart()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.handler.Load().ServeHTTP(w, r) }))
+	t.Cleanup(func() { server.Close(); p.check(p.node.Close()) })
+	p.env = []string{"LP2P_API=" + server.URL, "LP2P_DATA_DIR=" + t.TempDir()}
+	p.address = chain.Address(regexp.MustCompile(`12D3\w+`).FindString(p.succeed("key new default --no-passphrase")))
+	p.mine(p.address)
+	return p
+}
+
+func (p *payer) check(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// rich is the shop, and whoever else sends or mines.
+func (p *payer) rich() chain.Address {
+	rules, err := chain.NewRules(node.LANParams())
+	p.check(err)
+	return rules.Sign(chain.Transaction{}, richSeed).From
+}
+
+func (p *payer) restart() {
+	if p.node != nil {
+		p.check(p.node.Close())
+	}
+	var err error
+	p.node, err = node.Open(p.cfg)
+	p.check(err)
+	p.handler.Store(api.New(p.node, api.Config{}))
+}
+
+func (p *payer) run(ctx context.Context, line string) (status int, printed string) {
+	out := &lineWatcher{printed: func(string) {}}
+	status = run(ctx, strings.Fields(strings.ReplaceAll(line, "'", "")), p.env, strings.NewReader(""), out, out)
+	return status, out.text
+}
+
+func (p *payer) succeed(line string) string {
+	p.t.Helper()
+	status, printed := p.run(p.t.Context(), line)
+	if status != exitSuccess {
+		p.t.Fatalf("%s: status %d:\n%s", line, status, printed)
+	}
+	return printed
+}
+
+// add puts a block with some transactions on a parent.
+func (p *payer) add(parent chain.State, miner chain.Address, txs ...*chain.Transaction) chain.State {
+	h := parent.NextHeader(miner, "", max(uint64(p.cfg.Now().UnixMilli()), parent.Tip.Timestamp+1))
+	h.TxCount, h.TxRoot = chain.TxSummary(txs)
+	h.Hash = h.ComputeHash()
+	_, err := p.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, chain.NewBlock(h, txs))
+	p.check(err)
+	return parent.Extend(&h)
+}
+
+func (p *payer) mine(miner chain.Address) {
+	b, _, err := p.node.Ledger().Template(miner, "")
+	p.check(err)
+	p.add(p.node.Ledger().Tip(), miner, b.Transactions...)
+}
+
+// The ways in which a node drops a transaction.
+
+func (p *payer) expire() {
+	for range 4 { // Only time with blocks counts.
+		p.ahead.Add(int64(time.Hour))
+		p.add(p.node.Ledger().Tip(), p.rich())
+	}
+}
+
+func (p *payer) evict() {
+	own, size := p.pending(), int(p.cfg.Params.MaxDataBytes)
+	for nonce := uint64(0); p.node.Ledger().Pool().Has(own); {
+		dear := p.node.Rules().Sign(chain.Transaction{Nonce: nonce, Fee: uint64(100 * size), Data: strings.Repeat("x", size)}, richSeed)
+		if _, err := p.node.Ledger().Transactions().AddTransaction(chain.Source{Origin: chain.FromSync}, dear); err == nil {
+			nonce++
+		} else if size /= 2; size == 0 { // Smaller ones fill the rest.
+			p.t.Fatal(err)
+		}
+	}
+	p.expire() // It would take many blocks to mine the others.
+}
+
+func (p *payer) revertReward() {
+	at := p.node.Rules().GenesisState()
+	for range p.node.Ledger().Tip().Tip.Height + 1 {
+		at = p.add(at, p.rich())
+	}
+}
+
+// pending returns the id of the user's first transaction in the mempool, or zero.
+func (p *payer) pending() chain.Hash {
+	for _, e := range p.node.Ledger().Pool().Entries(1 << 20) {
+		if e.Transaction.From == p.address {
+			return e.Transaction.ID()
+		}
+	}
+	return chain.Hash{}
+}
+
+// whileMining runs a command while blocks come that give the user coins, and while the minimum fee of a full mempool fades.
+func (p *payer) whileMining(line string) (status int, printed string) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		status, printed = p.run(p.t.Context(), line)
+	}()
+	nodetest.Await(p.t, "the end of "+line, func() bool {
+		select {
+		case <-ended:
+			return true
+		default:
+			p.ahead.Add(int64(time.Minute))
+			p.mine(p.address)
+			return false
+		}
+	})
+	return status, printed
+}
+
+// copies counts the user's transactions in the chain that have a text.
+func (p *payer) copies(text string) (count int) {
+	p.mine(p.rich())
+	steps, _, err := p.node.Ledger().Since(p.node.Rules().Genesis().Cursor(), 1<<20)
+	p.check(err)
+	for _, step := range steps {
+		for _, tx := range step.Block.Transactions {
+			if tx.From == p.address && tx.Data == text {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+func TestWhoeverFollowsTheAdviceAboutADroppedTransactionGetsOneCopy(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	type row struct {
+		drop      func(*payer)
+		meanwhile func(*payer, *chain.Transaction) // after any restart
+	}
+	rows := map[string]row{
+		"an expiry":   {drop: (*payer).expire},
+		"an eviction": {drop: (*payer).evict},
+		"a reorg":     {drop: (*payer).revertReward},
+		"another node has mined it": {drop: (*payer).evict, meanwhile: func(p *payer, tx *chain.Transaction) {
+			p.add(p.node.Ledger().Tip(), p.rich(), tx)
+		}},
+		"another command of the key has run": {drop: (*payer).expire, meanwhile: func(p *payer, _ *chain.Transaction) {
+			p.succeed("record --text other")
+		}},
+	}
+	for name, row := range rows {
+		for _, kind := range []string{"record", "payment"} {
+			for _, restarts := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s/%s/restart=%v", name, kind, restarts), func(t *testing.T) {
+					t.Parallel()
+					p := newPayer(t)
+					send := "record --text mine --fee 1"
+					if kind == "payment" {
+						send = "send " + string(p.rich()) + " 30 --text mine"
+					}
+					id := hexID.FindString(p.succeed(send))
+					sent, _ := p.node.Ledger().Pool().Get(p.pending())
+					row.drop(p)
+					if restarts {
+						p.restart()
+					}
+					_, before := p.run(t.Context(), "tx "+id) // The user may ask before or after what happens meanwhile.
+					if row.meanwhile != nil {
+						row.meanwhile(p, sent.Transaction)
+					}
+					advice := advised.FindStringSubmatch(before)
+					if advice == nil {
+						t.Fatalf("tx advises no command:\n%s", before)
+					}
+					status, printed := p.whileMining(advice[1])
+					if strings.Contains(printed, "send yours again") || strings.Contains(printed, "send it again only if none did") {
+						status, printed = p.whileMining(send + " --wait")
+					}
+					if got := p.copies("mine"); got != 1 || status != exitSuccess {
+						t.Errorf("the chain has %d copies after the status %d:\n%s%s", got, status, before, printed)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestThreeEqualPaymentsArePaidThreeTimesWithoutAWarning(t *testing.T) {
+	p := newPayer(t)
+	for range 3 {
+		if printed := p.succeed("send " + string(p.rich()) + " 10 --text rent"); strings.Contains(printed, "earlier payment") {
+			t.Errorf("got a warning:\n%s", printed)
+		}
+	}
+	if got := p.copies("rent"); got != 3 {
+		t.Errorf("the chain has %d payments", got)
+	}
+}
+
+func TestPaymentLeavesTheOutboxOnlyByItsIDOrWithAWarning(t *testing.T) {
+	for line, want := range map[string]struct{ copies, warnings int }{
+		"record --text other":                {1, 1},
+		"record --resume all":                {0, 0},
+		"record --replace all --fee 2":       {0, 0},
+		"record --resume ID --wait=false":    {1, 0},
+		"record --replace ID --fee 2":        {1, 0},
+		"record --resume LATER --wait=false": {1, 1},
+	} {
+		p := newPayer(t)
+		id := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30 --text mine"))
+		later := ""
+		if strings.Contains(line, "LATER") {
+			later = hexID.FindString(p.succeed("record --text later"))
+		}
+		p.expire()
+		p.restart()
+		_, printed := p.run(t.Context(), strings.NewReplacer("ID", id, "LATER", later).Replace(line))
+		warnings := strings.Count(printed, fmt.Sprintf("warning: the node lacks the earlier payment %s with the amount 30 to %s", id, p.rich()))
+		if got := p.copies("mine"); got != want.copies || warnings != want.warnings {
+			t.Errorf("%s: want %+v, got %d copies after:\n%s", line, want, got, printed)
+		}
+	}
+}
+
+func TestDroppedReplacementIsResumedByItsOwnID(t *testing.T) {
+	p := newPayer(t)
+	original := hexID.FindString(p.succeed("record --text mine"))
+	replacement := hexID.FindString(p.succeed("record --replace " + original + " --fee 2"))
+	p.expire()
+	p.succeed("record --resume " + replacement + " --wait=false")
+	if listed := p.succeed("record --resume all --wait=false"); strings.Contains(listed, original) || !strings.Contains(listed, replacement) {
+		t.Errorf("want only the replacement, got:\n%s", listed)
+	}
+	if got := p.copies("mine"); got != 1 {
+		t.Errorf("the chain has %d copies", got)
+	}
+}
+
+func TestTxAdvisesNothingIfNoAttemptCanSucceed(t *testing.T) {
+	p := newPayer(t, func(cfg *node.Config) {
+		cfg.CheckTransaction = func(tx chain.Transaction, height uint64) error {
+			if height > 2 && tx.Data == "forbidden" {
+				return errors.New("that word is banned")
+			}
+			return nil
+		}
+	})
+	refused := hexID.FindString(p.succeed("record --text forbidden"))
+	p.add(p.node.Ledger().Tip(), p.rich())
+	p.mine(p.rich())
+	expired := hexID.FindString(p.succeed("send " + string(p.rich()) + " 1"))
+	p.expire()
+	for _, flags := range []string{"", " --wait 1"} {
+		_, printed := p.run(t.Context(), "tx "+refused+flags)
+		if !strings.Contains(printed, "a rule of this chain's program refuses it") || regexp.MustCompile("resume|again|governance").MatchString(printed) {
+			t.Errorf("want the rule and no advice, got:\n%s", printed)
+		}
+		if _, printed := p.run(t.Context(), "tx "+expired+flags); !advised.MatchString(printed) {
+			t.Errorf("want advice about the expired payment, got:\n%s", printed)
+		}
+	}
+}
+
+func TestRevertedBlockSaysThatItIsOnASideBranch(t *testing.T) {
+	p := newPayer(t)
+	reverted := p.node.Ledger().Tip().Tip.Hash.String()
+	const side = "on a side branch"
+	if printed := p.succeed("block " + reverted); strings.Contains(printed, side) {
+		t.Errorf("the tip is called reverted:\n%s", printed)
+	}
+	p.revertReward()
+	for _, ref := range []string{reverted, strings.ToUpper(reverted), reverted[:12] + "..."} {
+		if printed := p.succeed("block " + ref); !strings.Contains(printed, side) {
+			t.Errorf("%s looks like a block of the best chain:\n%s", ref, printed)
+		}
+	}
+}
