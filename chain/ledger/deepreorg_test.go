@@ -64,9 +64,9 @@ func TestLastFullBlockIsServedWithoutReadingItAgain(t *testing.T) {
 	w.read = func() { reads++ }
 	for range 2 {
 		steps, _, err := w.ledger.Since(w.rules.Genesis().Cursor(), 1)
-		if err != nil || len(steps[0].Block.Transactions) != 1 || steps[0].Block.Transactions[0] == nil || reads != 0 {
+		if err != nil || len(steps[0].Block.Transactions) != 1 || steps[0].Block.Transactions[0].Amount != 1 || reads != 0 {
 			t.Fatalf("got %+v after %d reads, %v", steps, reads, err)
 		}
-		steps[0].Block.Transactions[0] = nil // Each caller has its own list.
+		steps[0].Block.Transactions[0].Amount++ // Each caller has its own copy.
 	}
 }

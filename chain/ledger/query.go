@@ -3,7 +3,6 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -69,9 +68,20 @@ func (r *Reader) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, err
 // ErrUnknownCursor is the error of Since for a block that this node never had.
 var ErrUnknownCursor = errors.New("unknown cursor: no such block was ever on this node")
 
+// copyOf returns a block that its receiver may change, like one that was read from the store.
+func copyOf(b *chain.Block) *chain.Block {
+	own, txs := *b, make([]chain.Transaction, len(b.Transactions))
+	own.Transactions = make([]*chain.Transaction, len(txs))
+	for i, tx := range b.Transactions {
+		txs[i] = *tx
+		own.Transactions[i] = &txs[i]
+	}
+	return &own
+}
+
 // Since returns what happened to the best chain since a cursor, at most n steps, reverted
 // blocks first, and the cursor after them. Its error matches ErrUnknownCursor if the cursor
-// was never here. The caller must not change the transactions of the blocks.
+// was never here.
 func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,9 +89,7 @@ func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error
 	add := func(hash chain.Hash, revert bool) error {
 		// A reverted block has to come from the store, which knows whether it was removed since.
 		if !revert && r.lastFull != nil && r.lastFull.Hash == hash {
-			own := *r.lastFull
-			own.Transactions = slices.Clone(own.Transactions)
-			steps = append(steps, chain.Step{Block: &own})
+			steps = append(steps, chain.Step{Block: copyOf(r.lastFull)})
 			return nil
 		}
 		b, err := r.store.Block(hash)

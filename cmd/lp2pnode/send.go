@@ -284,7 +284,11 @@ func brokenRule(err error) *chain.RuleError {
 // explainBalance says how to get units if an error is about the balance, and where other keys are if the key may not write.
 func (s *sender) explainBalance(ctx context.Context, err error) error {
 	if brokenRule(err).Rule == chain.RuleBalance && !hasCoins(s.rules.Params) {
-		return fmt.Errorf("the chain %s has no coins, so nobody can pay an amount or a fee on it: to write to it, run lp2pnode record without --fee", s.rules.Params.ChainID)
+		advice := "to write to it, run lp2pnode record without --fee"
+		if s.continues { // A new record could become a second copy.
+			advice = "to continue a transaction, run lp2pnode record --resume with its ID"
+		}
+		return fmt.Errorf("the chain %s has no coins, so nobody can pay an amount or a fee on it: %s", s.rules.Params.ChainID, advice)
 	}
 	if p := brokenRule(err); p.Rule == chain.RuleBalance {
 		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)

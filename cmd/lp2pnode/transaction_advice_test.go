@@ -294,6 +294,63 @@ func TestDroppedReplacementIsResumedByItsOwnID(t *testing.T) {
 	}
 }
 
+func TestResumedReplacementIsDoneIfItsOriginalHasWon(t *testing.T) {
+	for send, resume := range map[string]string{"record": "all", "record ": "ID", "send SHOP 30": "ID"} {
+		p := newPayer(t)
+		id := hexID.FindString(p.succeed(strings.Replace(send, "SHOP", string(p.rich()), 1) + " --text mine"))
+		original, _ := p.node.Ledger().Pool().Get(p.pending())
+		replacement := hexID.FindString(p.succeed("record --replace " + id + " --fee 2"))
+		p.add(p.node.Ledger().Tip(), p.rich(), original.Transaction)
+		status, printed := p.whileMining("record --wait --resume " + strings.Replace(resume, "ID", replacement, 1))
+		if status != exitSuccess || strings.Contains(printed, "again") {
+			t.Errorf("%s: status %d:\n%s", send, status, printed)
+		}
+	}
+}
+
+func TestResumedPaymentDisplacesNoLaterOne(t *testing.T) {
+	p := newPayer(t)
+	dropped := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30 --fee 2 --text first"))
+	p.expire()
+	later := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7 --text second"))
+	if status, printed := p.run(t.Context(), "record --wait=false --resume "+dropped); status == exitSuccess || !strings.Contains(printed, later) {
+		t.Errorf("want a refusal that names the later payment, got the status %d:\n%s", status, printed)
+	}
+	if _, printed := p.run(t.Context(), "record --fee 3 --replace "+dropped); p.copies("second") != 1 {
+		t.Errorf("the later payment is lost:\n%s", printed)
+	}
+	if _, printed := p.whileMining("record --resume " + dropped); !strings.Contains(printed, "send yours again") {
+		t.Errorf("want the advice for a lost nonce, got:\n%s", printed)
+	}
+}
+
+func TestResumedRecordWarnsOfThePaymentThatItDisplaces(t *testing.T) {
+	p := newPayer(t)
+	dropped := hexID.FindString(p.succeed("record --fee 2 --text first"))
+	p.expire()
+	later := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7"))
+	if printed := p.succeed("record --wait=false --resume " + dropped); !strings.Contains(printed, "warning: the pending transaction "+later) {
+		t.Errorf("want a warning, got:\n%s", printed)
+	}
+	if printed := p.succeed("record --wait=false --resume " + dropped); strings.Contains(printed, later) {
+		t.Errorf("nothing is left to displace, but got:\n%s", printed)
+	}
+}
+
+func TestReplacedPaymentLeavesCoinsForTheFeeOfAResumedRecord(t *testing.T) {
+	p := newPayer(t)
+	payment := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30 --fee 1"))
+	p.succeed("record --replace " + payment + " --fee 2")
+	record := hexID.FindString(p.succeed("record --text mine"))
+	p.cfg.MinFee = 1
+	p.restart()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, printed := p.run(ctx, "record --wait=false --resume "+record); p.copies("mine") != 1 {
+		t.Errorf("the record is stranded:\n%s", printed)
+	}
+}
+
 func TestTxAdvisesNothingIfNoAttemptCanSucceed(t *testing.T) {
 	p := newPayer(t, func(cfg *node.Config) {
 		cfg.CheckTransaction = func(tx chain.Transaction, height uint64) error {
