@@ -111,9 +111,9 @@ func TestOtherRoutesSayWhereToGetTheFullValue(t *testing.T) {
 		"GET /v1/records/" + hash:                 "GET /v1/lookup",
 		"GET /v1/accounts/" + address:             "GET /v1/lookup",
 		"GET /v1/records?id=" + hash:              "from its source",
-		"GET /v1/records?from=" + address:         "lp2pnode account …4kx6nXTN",
-		"DELETE /v1/admin/bans?id=" + address:     "lp2pnode account …4kx6nXTN",
-		"DELETE /v1/admin/removals?id=" + address: "lp2pnode account …4kx6nXTN",
+		"GET /v1/records?from=" + address:         "from its source",
+		"DELETE /v1/admin/bans?id=" + address:     "from its source",
+		"DELETE /v1/admin/removals?id=" + address: "from its source",
 	} {
 		method, path, _ := strings.Cut(route, " ")
 		resp, body := call(t, method, base+path, "Authorization: Bearer "+adminToken)

@@ -19,16 +19,16 @@ func TestOnlyLookupsAcceptAnAbbreviation(t *testing.T) {
 	const address, hash = "…Yt5XRWTd", "000e18…0b969a"
 	env := []string{"HOME=" + t.TempDir(), "LP2P_API=off"}
 	for line, where := range map[string]string{
-		"send @ 5": "account", "send bob 5 --key @": "account", "key export @": "account",
-		"writer add @": "account", "writer revoke @": "account", "writer revoke bob --stolen-since #": "block",
-		"validator propose @": "account", "validator nominate @": "account", "validator withdraw @": "account",
-		"validator recover --validator @=2": "account", "expel @": "account", "expel north --node @": "account",
-		"ban add @": "account", "ban remove @": "account", "member add @": "account", "member remove @": "account",
-		"peers forget @": "account", "invite revoke @": "account", "found union --administrator @": "account",
-		"genesis new --validator @": "account", "genesis new --allocate @=5": "account", "genesis new --organisation north=@": "account",
+		"send @ 5": "", "send bob 5 --key @": "", "key export @": "",
+		"writer add @": "", "writer revoke @": "", "writer revoke bob --stolen-since #": "block",
+		"validator propose @": "", "validator nominate @": "", "validator withdraw @": "",
+		"validator recover --validator @=2": "", "expel @": "", "expel north --node @": "",
+		"ban add @": "", "ban remove @": "", "member add @": "", "member remove @": "",
+		"peers forget @": "", "invite revoke @": "", "found union --administrator @": "",
+		"genesis new --validator @": "", "genesis new --allocate @=5": "", "genesis new --organisation north=@": "",
 		"record --resume #": "tx", "record --replace #": "tx", "record --text new --subject #": "tx",
-		"verify r.json --from @": "account", "verify r.json --trust #": "", "verify r.json --recovery #": "",
-		"found union --confirm #": "", "chain import c.bin --recovery #": "", "--trust #": "", "--miner-address @": "account",
+		"verify r.json --from @": "", "verify r.json --trust #": "", "verify r.json --recovery #": "",
+		"found union --confirm #": "", "chain import c.bin --recovery #": "", "--trust #": "", "--miner-address @": "",
 	} {
 		typed := strings.NewReplacer("@", address, "#", hash).Replace(line)
 		want := "--wide"

@@ -77,7 +77,7 @@ func printChains(out *printer, list []listedChain) {
 		out.printf("This machine has no chain of yours yet. Start a node with lp2pnode, or create a ledger with lp2pnode found.\n")
 		return
 	}
-	out.headings("CHAIN", "STATE", "GENESIS", "DATA DIRECTORY")
+	out.headings("CHAIN", "STATE", "GENESIS", "DATA DIRECTORY").table.IsUniform = true
 	for _, one := range list {
 		name := cmp.Or(one.ChainID, "?")
 		if one.IsDefault {

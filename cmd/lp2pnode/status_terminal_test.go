@@ -42,7 +42,7 @@ func TestStatusOfAHealthyNodeFitsOneScreen(t *testing.T) {
 	s := healthyMiner()
 	got := printedAt(80, func(out *printer) { printStatus(out, s) })
 	lines := strings.Count(got, "\n") + 1 // The terminal wraps the address.
-	if lines > 23 || strings.Count(got, s.Addresses[0]) != 1 || !strings.HasSuffix(got, "\nNothing is wrong.\n") {
+	if lines > 23 || strings.Count(got, s.Addresses[0]) != 1 || strings.Contains(got, "Nothing is wrong") {
 		t.Errorf("got %d lines:\n%s", lines, got)
 	}
 	piped := printedAt(0, func(out *printer) { printStatus(out, s) })
@@ -52,8 +52,8 @@ func TestStatusOfAHealthyNodeFitsOneScreen(t *testing.T) {
 		}
 	}
 	wide := printedAt(80, func(out *printer) { out.wide = true; printStatus(out, s) })
-	if strings.Count(wide, "\n") != strings.Count(piped, "\n")+1 {
-		t.Errorf("want the rows of a pipe and the verdict, got:\n%s", wide)
+	if strings.Count(wide, "\n") != strings.Count(piped, "\n") {
+		t.Errorf("want the rows of a pipe, got:\n%s", wide)
 	}
 }
 
@@ -72,6 +72,59 @@ func TestStatusStatesEachFindingOnceAndGivesNoVerdict(t *testing.T) {
 		if !strings.Contains(got, want) || strings.Count(got, "reached") > 1 || strings.Contains(got, "Nothing is wrong") {
 			t.Errorf("want %q, got:\n%s", want, got)
 		}
+	}
+}
+
+func TestStatusEndsWithEachProblemAndStatesItsCauseOnce(t *testing.T) {
+	const cause = "the cause"
+	for code, repeat := range map[string]func(*client.Status){
+		"validators_missing": func(*client.Status) {},
+		"store_wrong":        func(s *client.Status) { s.Synced, s.SyncWaiting = false, cause },
+		"clock_wrong":        func(s *client.Status) { s.TimeWarning = cause },
+		"duplicate_key":      func(s *client.Status) { s.Duplicate = cause },
+		"no_peers":           func(s *client.Status) { s.CutOffCode, s.CutOff = "no_peers", "of "+cause },
+		"cut_off":            func(s *client.Status) { s.CutOffCode, s.CutOff = "no_quorum", "of "+cause },
+		"catching_up":        func(s *client.Status) { s.Synced, s.SyncTarget, s.SyncWaiting = false, 99, "of "+cause },
+		"writes_paused": func(s *client.Status) {
+			s.WritesPaused, s.Mining, s.MiningPaused = cause, false, cause
+			s.Warnings = []client.Check{{Name: "mining", Code: "mining_paused", Detail: "paused: " + cause}}
+		},
+	} {
+		s := healthyMiner()
+		s.Problems = []client.Check{{Name: "one", Code: code, Detail: "it is " + cause}, {Name: "two", Detail: "another"}}
+		repeat(s)
+		got := printedAt(200, func(out *printer) { printStatus(out, s) })
+		isLast := regexp.MustCompile(`\nproblem +one: it is the cause\nproblem +two: another\n$`).MatchString(got)
+		if !isLast || strings.Count(got, cause) != 1 || !strings.Contains(got, "no (one, two)") {
+			t.Errorf("%s: got:\n%s", code, got)
+		}
+		if piped := printedAt(0, func(out *printer) { printStatus(out, s) }); regexp.MustCompile(`problem|see below|cut off\n`).MatchString(piped) {
+			t.Errorf("%s: a pipe got:\n%s", code, piped)
+		}
+	}
+}
+
+func TestStatusKeepsACauseThatNoProblemStates(t *testing.T) {
+	s := healthyMiner()
+	s.Problems = []client.Check{{Name: "tls", Code: "certificate_expired", Detail: "it has expired"}}
+	s.Warnings = []client.Check{{Name: "mining", Code: "mining_paused", Detail: "paused: nobody is there"}}
+	s.Mining, s.MiningPaused, s.Duplicate, s.CutOffCode, s.CutOff = false, "nobody is there", "a twin runs", "no_peers", "it has no peers"
+	got := printedAt(200, func(out *printer) { printStatus(out, s) })
+	for _, want := range []string{"nobody is there", "a twin runs", "it has no peers"} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("want %q once, got:\n%s", want, got)
+		}
+	}
+}
+
+func TestChainListHasOneFormForAllChains(t *testing.T) {
+	list := []listedChain{{ChainID: "lan", State: stateStopped, DataDir: "/a"}, {ChainID: "union", State: stateStopped, DataDir: "/b"}}
+	if got := printedAt(80, func(out *printer) { printChains(out, list) }); strings.Count(got, "\n") != 3 {
+		t.Errorf("want a table, got:\n%s", got)
+	}
+	list[1].DataDir = strings.Repeat("/long", 12)
+	if got := printedAt(80, func(out *printer) { printChains(out, list) }); strings.Count(got, "data directory") != 2 || strings.Contains(got, "CHAIN") {
+		t.Errorf("want two paragraphs, got:\n%s", got)
 	}
 }
 
@@ -101,7 +154,7 @@ func TestRefusalOfAnAbbreviatedAddressNamesItsList(t *testing.T) {
 		"validator propose": "validator list", "writer revoke": "writer list", "record --key": "key list",
 	} {
 		status, _, said := execute(t, nil, append(strings.Fields(command), "…eQAJU5SA")...)
-		if status != exitUsage || !strings.Contains(said, "lp2pnode "+list+" --wide") {
+		if status != exitUsage || !strings.Contains(said, "lp2pnode "+list+" --wide") || strings.Contains(said, "lp2pnode account") {
 			t.Errorf("%s: got status %d and %s", command, status, said)
 		}
 	}

@@ -45,7 +45,7 @@ func RequireFull(kind Kind, text string) error {
 	}
 	switch kind {
 	case Account:
-		return fmt.Errorf("want the full address, not an abbreviation (run lp2pnode account %s to see it)", text)
+		return fmt.Errorf("want the full address, not the abbreviation %s (get it from its source)", text)
 	case Transaction:
 		return fmt.Errorf("want the full ID, not an abbreviation (run lp2pnode tx %s to see it)", text)
 	case Block:

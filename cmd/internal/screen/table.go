@@ -41,6 +41,7 @@ type Table struct {
 
 	PrefersWhole bool // an abridged table keeps everything if each row fits one line anyway
 	CutsLast     bool // an abridged table cuts its last column off instead of wrapping it
+	IsUniform    bool // if one row has to become a paragraph, all do
 }
 
 // Write lays out the rows for a terminal's width, or for a program if that is 0. It reads them several times, and keeps none
@@ -50,9 +51,12 @@ func (t Table) Write(w io.Writer, width int, rows iter.Seq[[]Cell]) error {
 		t.IsAbridged = !t.fitsWhole(width, rows)
 	}
 	measured := (&layout{Table: t, width: width}).with(t.headingCells())
+	allowsRows := true
 	for row := range rows {
 		if wider := measured.with(row); wider.fitted() != nil {
 			measured = wider
+		} else if t.IsUniform {
+			allowsRows = false
 		}
 	}
 	l := measured.fitted()
@@ -66,7 +70,7 @@ func (t Table) Write(w io.Writer, width int, rows iter.Seq[[]Cell]) error {
 	separator := ""
 	isInTable := false
 	for row := range rows {
-		fits := measured.with(row).fitted() != nil
+		fits := allowsRows && measured.with(row).fitted() != nil
 		switch {
 		case !fits:
 			write(separator + t.paragraph(row, width))

@@ -35,6 +35,17 @@ func TestAbridgedTableKeepsWhatItCan(t *testing.T) {
 	}
 }
 
+func TestUniformTableHasOnlyRowsOrOnlyParagraphs(t *testing.T) {
+	long := strings.Repeat("x", 90)
+	for last, want := range map[string]string{"c": "K  V\na  b\na  c\n", long: "k  a\nv  b\n\nk  a\nv  " + long + "\n"} {
+		var got strings.Builder
+		rows := [][]Cell{{{Text: "a"}, {Text: "b"}}, {{Text: "a"}, {Text: last}}}
+		if err := (Table{Headings: []string{"K", "V"}, IsUniform: true}).Write(&got, 80, slices.Values(rows)); err != nil || got.String() != want {
+			t.Errorf("got %v and\n%s", err, &got)
+		}
+	}
+}
+
 // lineChecker fails a test for each write that ends within a line.
 type lineChecker struct{ t *testing.T }
 
