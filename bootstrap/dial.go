@@ -252,7 +252,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	if p.isRemembered() && c.isDistant(p.ID) && c.lacksDistantPeers() {
 		longest = min(longest, p.distantWait(now))
 	}
-	p.problem, p.fix = Reason(err), particularFix(err)
+	p.problem, p.fix = reasonAt(p.dialAddrs(), err), particularFix(err)
 	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
 		longest = shortWait
 		p.fix = signerFix
@@ -397,7 +397,10 @@ func answers(err error, self peer.ID) []peer.AddrInfo {
 }
 
 // Reason returns the cause of a failed dial or lookup in one short line.
-func Reason(err error) string {
+func Reason(err error) string { return reasonAt(nil, err) }
+
+// reasonAt is Reason for a peer with some addresses. The line begins with the error of the first, which is its main address.
+func reasonAt(addrs []ma.Multiaddr, err error) string {
 	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
 		return unsigned.Error()
 	}
@@ -410,8 +413,12 @@ func Reason(err error) string {
 	case !errors.As(err, &failed) || len(failed.DialErrors) == 0:
 		return oneLine(err)
 	}
+	isMain := func(e swarm.TransportError) bool { return len(addrs) > 0 && e.Address.Equal(addrs[0]) }
+	dials := slices.SortedStableFunc(slices.Values(failed.DialErrors), func(a, b swarm.TransportError) int {
+		return trueFirst(isMain(a), isMain(b))
+	})
 	var parts []string
-	for _, e := range failed.DialErrors[:min(3, len(failed.DialErrors))] {
+	for _, e := range dials[:min(3, len(dials))] {
 		cause := e.Cause
 		for errors.Unwrap(cause) != nil {
 			cause = errors.Unwrap(cause)

@@ -40,7 +40,7 @@ func (c *Connector) watchMachine(ctx context.Context) {
 		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the monotonic clock may stop during sleep
 		if last = now; slept > longSleep {
 			c.send(ctx, func(now time.Time) {
-				c.reconnect("this machine has slept", func(network.Conn) bool { return true }, now)
+				c.reconnect("this machine has slept or its clock has jumped", func(network.Conn) bool { return true }, now)
 			})
 		} else if slept > shortSleep {
 			c.cfg.Network.RefreshStatuses()
@@ -52,7 +52,7 @@ func (c *Connector) watchMachine(ctx context.Context) {
 		old := before
 		before = addrs
 		c.send(ctx, func(now time.Time) {
-			c.reconnect("this machine has moved to another network", func(conn network.Conn) bool { return isCutOff(conn, old, addrs) }, now)
+			c.reconnect("the addresses of this machine have changed", func(conn network.Conn) bool { return isCutOff(conn, old, addrs) }, now)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 )
 
 const checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
@@ -43,16 +45,19 @@ func (m *mdns) run(ctx context.Context, found func(announcement)) {
 	links := newLinkSet(m.service, m.host.ID(), found)
 	defer links.close()
 	var last, warned string
+	isReported := false
 	for ctx.Err() == nil {
 		lan, lanErr := m.readLAN()
 		if now := fmt.Sprint(lan); now != last {
 			last = now
 			warned = ""
-			if lanErr == nil {
-				m.log.Info("looking for peers on the LAN", "service", string(m.service), "interfaces", names(lan.used), "skipped", texts(lan.skipped))
-			}
+			isReported = false
 		}
 		err := errors.Join(lanErr, links.update(lan))
+		if err == nil && !isReported {
+			isReported = true
+			m.log.Info(describeSearch(lan.used), "service", string(m.service), "interfaces", names(lan.used), "skipped", texts(lan.skipped))
+		}
 		if err != nil && err.Error() != warned {
 			warned = err.Error()
 			m.log.Warn("cannot look for peers on the LAN, trying again", "error", err)
@@ -72,6 +77,16 @@ func (m *mdns) run(ctx context.Context, found func(announcement)) {
 		case <-time.After(checkInterfaces):
 		}
 	}
+}
+
+// describeSearch returns the message for the log when mDNS has begun on some interfaces.
+func describeSearch(used []lanInterface) string {
+	for _, i := range used {
+		if i.Flags&net.FlagLoopback == 0 && !(netif.Interface{Interface: i.Interface}).ForContainers() {
+			return "looking for peers on the LAN"
+		}
+	}
+	return "mDNS has no LAN, looking for peers on this machine only"
 }
 
 // readLAN gives each interface its own addresses to announce. If the node does not listen on an

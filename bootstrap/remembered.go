@@ -135,7 +135,7 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	if latest == nil || now.Sub(c.aloneSince) < aloneAfter {
 		return
 	}
-	state.reason = cmp.Or(latest.problem, "it closes the connection")
+	state.reason = cmp.Or(latest.problem, closesProblem)
 	state.fix = cmp.Or(latest.fix, isolationFix)
 	if latest.rejects() {
 		state.reason = rejectsProblem

@@ -82,6 +82,9 @@ func TestLinkOfOpenWorksOnceAndABadLinkSignsNobodyOut(t *testing.T) {
 	eval[bool](b, `(localStorage.clear(), true)`)
 	b.do(chromedp.Navigate(link))
 	b.awaitText("#signin", "works only once")
+	if eval[bool](b, `document.querySelector("#signin").textContent.includes("signing key")`) {
+		t.Error("the form speaks of a key that this browser does not have")
+	}
 	for _, row := range [][2]string{{n.APIToken(), "not a reading token"}, {"lp2pr_WRONG", "wrong or revoked"}, {n.url + "/#token=" + addToken("anna", false), ""}} {
 		eval[bool](b, `(document.querySelector("#token").value = `+quote(row[0])+`, document.querySelector("#signin button").click(), true)`)
 		if row[1] != "" {
@@ -170,7 +173,7 @@ func TestKeyAndUnsentRecordSurviveSigningOut(t *testing.T) {
 	b.awaitText(rowOf("unsent"), "the node does not answer")
 
 	b.do(chromedp.Click(chromedp.CSS("#signout button")))
-	b.awaitText("#signin", "only to readers with a token")
+	b.awaitText("#signin", "still holds a signing key")
 	if stored := eval[string](b, `JSON.stringify([localStorage, sessionStorage])`); strings.Contains(stored, secret) {
 		t.Errorf("the browser still has the token: %s", stored)
 	}

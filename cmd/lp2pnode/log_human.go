@@ -115,6 +115,8 @@ var sentences = map[string]struct {
 	"peer penalized":    {screen.Yellow, "peer penalized\t$peer\t$points of $of points\t$reason: $error"},
 
 	"looking for peers on the LAN": {"", "announced on the LAN by mDNS"}, // The miner says that it waits for the search.
+
+	"mDNS has no LAN, looking for peers on this machine only": {"", "mDNS has no LAN, looking for peers on this machine only\t$skipped"},
 }
 
 // plurals replace the messages of lines about several peers. The other formats keep one message, which programs match.

@@ -20,7 +20,7 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 	var others [][]any
 	for _, p := range peers {
 		if at := slices.IndexFunc(d.Missing, func(m client.MissingPeer) bool { return m.ID == p.ID }); at >= 0 && p.Reason == "closed" {
-			p.Reason = peerproblems.Brief(d.Missing[at].Error) // Why it stays away says more than that it has left.
+			p.Reason = peerproblems.Brief(d.Missing[at].Error, d.Missing[at].Address) // Why it stays away says more than that it has left.
 		}
 		if why := briefReason(p); why != "" || p.State == client.PeerDisconnected {
 			others = append(others, []any{p.ID, cmp.Or(peerName(p), "-"), p.State, ago(p.Since), foundCell(p), why})
@@ -30,7 +30,7 @@ func printPeersOnce(out *printer, peers []client.Peer, d *client.Discovery) {
 	}
 	for _, m := range d.Missing {
 		if !slices.ContainsFunc(peers, func(p client.Peer) bool { return p.ID == m.ID }) {
-			others = append(others, []any{peerproblems.Label(m.ID, m.Entry, m.Address), "-", "missing", "-", "-", peerproblems.Brief(m.Error)})
+			others = append(others, []any{peerproblems.Label(m.ID, m.Entry, m.Address), "-", "missing", "-", "-", peerproblems.Brief(m.Error, m.Address)})
 		}
 	}
 	if len(ordinary) > 0 {

@@ -124,6 +124,25 @@ func TestLANDoctorNamesALostLinkWithoutMDNS(t *testing.T) {
 	}
 }
 
+func TestLANDoctorNotesALostLinkBesideAVPN(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	other := l.boot("--mine=false", "--mdns=false")
+	m := l.boot("--mine=false", "--mdns=false", "--bootstrap", l.entry(other.name)+",/ip4/192.0.2.1/tcp/9470")
+	awaitPeers(1, m)
+	for _, line := range []string{"add wg0 type veth peer name wg1", "set wg0 up", "set wg1 up", "add eth1 type veth peer name eth2"} {
+		l.on(m.name, append([]string{"ip", "link"}, strings.Fields(line)...)...)
+	}
+	m.awaitDiscovery("a failed dial", func(d client.Discovery) bool { return len(d.Missing) > 0 })
+	m.expect(1, "note +there is no link on eth[12]", "doctor") // The node still has a peer.
+	l.cable(m.name, "down")
+	other.stop()
+	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
+	if report := m.expect(1, "note +there is no link on .*eth0", "doctor"); strings.Contains(report, "plug in") {
+		t.Errorf("the peers may be behind the VPN, but doctor blames the cable:\n%s", report)
+	}
+}
+
 // TestLANKeepsDiallingIPv6AndQUIC lets more than a hundred dials of each kind fail, at addresses
 // that libp2p takes for public. They are reserved for documentation, and exist only in the namespaces.
 func TestLANKeepsDiallingIPv6AndQUIC(t *testing.T) {

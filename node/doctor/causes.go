@@ -45,6 +45,11 @@ func (r Result) isProblem() bool { return !r.OK }
 
 func (r Result) isSymptom() bool { return r.isCutOff || r.isFor(symptoms...) }
 
+// isEffect reports whether absent peers would explain a result. A node without peers gets no blocks while its miner waits.
+func (c *checker) isEffect(r Result) bool {
+	return r.isSymptom() || r.isFor(condition.NoNewBlocks) && c.status.Peers == 0 && c.status.MiningPaused != ""
+}
+
 func (r Result) isFor(causes ...condition.Cause) bool {
 	return r.Code != "" && isAmong(client.Check{Code: r.Code}, causes)
 }
@@ -74,7 +79,7 @@ func (r Result) rank() int {
 // the causes first. What it returns has a problem if and only if the results have one.
 func (c *checker) byCause(results []Result) []Result {
 	others := slices.Clone(results)
-	effects := filter(results, Result.isSymptom)
+	effects := filter(results, c.isEffect)
 	var causes []Result
 	isExplained := false
 	for _, a := range slices.Concat(c.unreachedPeers(), c.silentValidators(), c.unconnectedValidators(effects)) {
@@ -93,7 +98,7 @@ func (c *checker) byCause(results []Result) []Result {
 	}
 	if isExplained && len(effects) > 0 {
 		causes = append(causes, c.consequence(effects))
-		others = slices.DeleteFunc(others, Result.isSymptom)
+		others = slices.DeleteFunc(others, c.isEffect)
 	}
 	lines := slices.Concat(causes, others)
 	slices.SortStableFunc(lines, func(a, b Result) int { return cmp.Compare(a.rank(), b.rank()) })
@@ -152,7 +157,7 @@ func (c *checker) unreachedPeers() (groups []absence) {
 // has given the address of a peer that has no name, and so may have mistyped it.
 func (c *checker) haveSameCause(a, b client.MissingPeer) bool {
 	isKnown := func(m client.MissingPeer) bool { return m.Entry == "" || c.nameOf(m.ID) != "" }
-	areAlike := problems.Brief(a.Error) == problems.Brief(b.Error) || isKnown(a) && isKnown(b)
+	areAlike := problems.Brief(a.Error, a.Address) == problems.Brief(b.Error, b.Address) || isKnown(a) && isKnown(b)
 	return areAlike && generalFix(a) == generalFix(b)
 }
 
@@ -169,7 +174,7 @@ func (c *checker) describeUnreached(peers []client.MissingPeer) absence {
 	subjects, names := c.identifyMissing(peers)
 	a := absence{line: Result{Check: "peers", Found: first.String(), Fix: first.Fix}, subjects: subjects}
 	if first.Entry == "" || c.nameOf(first.ID) == "" { // Otherwise only the error has the address, which the user has to check.
-		first.Error = problems.Brief(first.Error)
+		first.Error = problems.Brief(first.Error, first.Address)
 	}
 	if len(peers) > 1 || c.nameOf(first.ID) != "" {
 		a.line.Found = describe(names, "not connected", first.Error)

@@ -74,10 +74,15 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 	return results
 }
 
-// checkLinks names the interfaces without a link if a node that is cut off does not use mDNS. With mDNS,
-// checkInterfaces names them. It sees only the interfaces of this machine, so the node has to run here.
+// checkLinks names the interfaces without a link if a node that does not use mDNS is cut off or misses other machines.
+// With mDNS, checkInterfaces names them. It sees only the interfaces of this machine, so the node has to run here.
 func (c *checker) checkLinks(context.Context) []Result {
-	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || c.status.CutOff == "" || !c.isLocal {
+	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || !c.isLocal {
+		return nil
+	}
+	isCutOff := c.status.CutOff != ""
+	missesMachines := c.reportsByCause() && slices.ContainsFunc(c.discovery.Missing, isRemote)
+	if !isCutOff && !missesMachines {
 		return nil
 	}
 	interfaces, _ := netif.List() // Without the list, only this hint is missing.
@@ -91,7 +96,7 @@ func (c *checker) checkLinks(context.Context) []Result {
 		return nil
 	}
 	found := note("there is no link on %s; if the peers are on that network, repair the link first", strings.Join(names, ", "))
-	found.isOwnLink = true
+	found.isOwnLink = isCutOff
 	return []Result{found}
 }
 

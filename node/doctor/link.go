@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"net"
-	"regexp"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -13,18 +12,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
-// virtualLink matches the interfaces of VPNs and virtual machines, which keep their carrier without a cable.
-var virtualLink = regexp.MustCompile(`^(tun|utun|tap|wg|tailscale|zt|vmnet|vboxnet|virbr)`)
-
-// deadLinks returns the interfaces that could lead to other machines, if none of them has a carrier. Beside one that
-// works, an interface without a carrier proves nothing, because most laptops have one.
+// deadLinks returns the interfaces that could lead to other machines, if only loopback has a carrier. Beside one that
+// works, whatever its name, an interface without a carrier proves nothing, because most laptops have one.
 func deadLinks(interfaces []netif.Interface) (names []string) {
 	for _, i := range interfaces {
 		switch {
-		case i.Flags&net.FlagLoopback != 0, i.ForContainers(), virtualLink.MatchString(i.Name):
+		case i.Flags&net.FlagLoopback != 0:
 		case i.Flags&net.FlagRunning != 0:
 			return nil
-		default:
+		case !i.ForContainers():
 			names = append(names, i.Name)
 		}
 	}

@@ -9,18 +9,31 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
 func TestLinkIsLostOnlyIfNoInterfaceHasACarrier(t *testing.T) {
 	named := func(name string, flags net.Flags) netif.Interface {
 		return netif.Interface{Interface: net.Interface{Name: name, Flags: flags}}
 	}
-	offline := []netif.Interface{named("lo", net.FlagLoopback|net.FlagRunning), named("docker0", net.FlagRunning), named("wg0", net.FlagRunning), named("eth0", net.FlagUp)}
+	offline := []netif.Interface{named("lo", net.FlagLoopback|net.FlagRunning), named("docker0", net.FlagUp), named("eth0", net.FlagUp)}
 	if got := deadLinks(offline); !slices.Equal(got, []string{"eth0"}) {
 		t.Errorf("offline: got %q", got)
 	}
-	if got := deadLinks(append(offline, named("wlan0", net.FlagRunning))); got != nil {
-		t.Errorf("with Wi-Fi: got %q", got)
+	for _, name := range []string{"wlan0", "tap0", "wg0", "docker1"} {
+		if got := deadLinks(append(offline, named(name, net.FlagRunning))); got != nil {
+			t.Errorf("with %s: got %q", name, got)
+		}
+	}
+}
+
+func TestOldTipOfAWaitingMinerIsNoSecondProblem(t *testing.T) {
+	for status, problems := range map[*client.Status]int{{MiningPaused: "waiting"}: 1, {Mining: true}: 2, {MiningPaused: "waiting", Peers: 1}: 2} {
+		c := &checker{status: status, discovery: &client.Discovery{Missing: []client.MissingPeer{{ID: "absent"}}}}
+		got := c.byCause([]Result{problem("", "old").as(condition.NoNewBlocks), problem("", "absent").about("absent")})
+		if len(filter(got, Result.isProblem)) != problems {
+			t.Errorf("with %d peers and the pause %q: got %+v", status.Peers, status.MiningPaused, got)
+		}
 	}
 }
 

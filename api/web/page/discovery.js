@@ -21,11 +21,12 @@ function nextAttempt(peer) {
 }
 
 /**
- * Returns the error of the first address that was dialled, without that address.
+ * Returns the error of the peer's main address, or else of the first one that was dialled, without that address.
  * @param {MissingPeer} peer
  */
-export function briefError({ error }) {
-  return /^\/\S+: ([^;]+)/.exec(error)?.[1] ?? error;
+export function briefError({ error, address }) {
+  const main = error.startsWith("/") ? error.split("; ").find((part) => part.startsWith(`${address}: `)) : undefined;
+  return /^\/\S+: ([^;]+)/.exec(main ?? error)?.[1] ?? error;
 }
 
 /**

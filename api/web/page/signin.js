@@ -2,6 +2,7 @@
 // A cookie would also go to the other ports of the host, and so to other nodes.
 
 import { fill, h } from "./dom.js";
+import { hasKey } from "./keys.js";
 
 const LINK = /^#(token|once)=(.*)$/; // a browser sends no fragment, so it is in no log
 const HEADER = "Lp2p-Token"; // a proxy may need Authorization
@@ -107,6 +108,17 @@ export function askForToken() {
   return new Promise(() => {});
 }
 
+/** Returns the notice that signing out has left a key behind, or null. */
+function keyNotice() {
+  try {
+    if (!hasKey()) return null;
+  } catch {
+    return null; // This browser keeps nothing.
+  }
+  return h("p", {}, "This browser still holds a signing key, and whoever signs in here can record with it. ",
+    "On a shared computer, sign in, export the key and delete it before you sign out.");
+}
+
 /** @param {string} why */
 function showForm(why) {
   const field = /** @type {HTMLInputElement} */ (h("input", { id: "token", type: "password", autocomplete: "off", required: true }));
@@ -124,6 +136,7 @@ function showForm(why) {
     h("h1", {}, "Sign in"),
     h("p", {}, "This node shows its ledger only to readers with a token. Ask its operator for a link, and open it. ",
       "On the node’s machine, type ", h("code", {}, "lp2pnode open"), "."),
+    keyNotice(),
     error,
     h("p", {}, h("label", { for: "token" }, "Link or token"), " ", field, " ", h("button", { type: "submit" }, "Sign in")))));
   document.title = "Sign in – lp2pnode";

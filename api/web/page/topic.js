@@ -11,8 +11,9 @@ import { nodeLabel, nodeNames } from "./names.js";
 export function topicSummary({ blocks_topic: topic }, nodes, now) {
   if (!topic) return "";
   const { dropped = 0, dropped_after_relay: failed = 0, last_drop: drop } = topic;
-  const outcomes = `Since its start, this node has accepted ${plural(topic.accept - failed, "block")} from the gossip topic “blocks”, `
-    + `rejected ${count(topic.reject)}, and dropped ${count(dropped)} without blaming a peer.`
+  const outcomes = `Since its start, this node has accepted ${plural(topic.accept - failed, "block")} from the gossip topic “blocks”`
+    + (dropped === 0 ? ` and rejected ${count(topic.reject)}.`
+      : `, rejected ${count(topic.reject)}, and dropped ${count(dropped)} without blaming a peer.`)
     + (drop ? ` The last drop was ${ago(Date.parse(drop.at), now)}, for the reason “${drop.reason}”.` : "");
   const last = topic.last_rejection;
   if (!last) return outcomes;

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { briefError } from "../page/discovery.js";
 import { knownNodes, minerName, nodeNames } from "../page/names.js";
 import { howFound } from "../page/peers.js";
 import { topicSummary } from "../page/topic.js";
@@ -62,10 +63,18 @@ test("the line on the topic has the outcomes, and the rule and the peer of the l
   const from = (/** @type {string | undefined} */ agent) =>
     line({ accept: 212, reject: 1, last_rejection: { rule: "hash", peer: B, agent, at: new Date(0).toISOString() } });
   assert.equal(line(undefined), "");
-  assert.match(line({ accept: 1, reject: 0 }), /accepted 1 block from the gossip topic “blocks”, rejected 0, and dropped 0 without blaming a peer\.$/);
+  assert.match(line({ accept: 1, reject: 0 }), /accepted 1 block from the gossip topic “blocks” and rejected 0\.$/);
   const last_drop = { reason: "balance", at: new Date(0).toISOString() };
   assert.match(line({ accept: 3, reject: 0, dropped: 4, dropped_after_relay: 1, last_drop }), /accepted 2 blocks .* dropped 4 .* 5\.0 s ago, for the reason “balance”\.$/);
-  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks .* rejected 1, .* rule “hash”, and came from mallory \(…oaMtimQ5\) 5\.0 s ago\.$/);
+  assert.match(from("lp2pnode/1.0 mallory"), /212 blocks .* rejected 1\. .* rule “hash”, and came from mallory \(…oaMtimQ5\) 5\.0 s ago\.$/);
   assert.match(from("lp2pnode/1.0 anna"), /from anna \(…oaMtimQ5\) /);
   assert.match(from(undefined), /from …oaMtimQ5 /);
+});
+
+test("an absent peer gets the error of its main address", () => {
+  const error = "/ip4/10.8.0.2/tcp/1: unreachable; /ip4/192.0.2.1/tcp/10: timeout; /ip4/192.0.2.1/tcp/1: refused";
+  const brief = (/** @type {unknown} */ peer) => briefError(/** @type {any} */ (peer));
+  assert.equal(brief({ error, address: "/ip4/192.0.2.1/tcp/1" }), "refused");
+  assert.equal(brief({ error }), "unreachable");
+  assert.equal(brief({ error: "no such host; try again", address: "/dns4/example.org/tcp/1" }), "no such host; try again");
 });

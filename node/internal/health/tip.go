@@ -45,7 +45,7 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 	case !m.On:
 		return "nobody mines fast enough, or this node does not receive the blocks", "start mining on a node (lp2pnode --mine), and check that this one has peers"
 	case m.Paused != "":
-		return "this node's miner is paused: " + m.Paused, "see lp2pnode doctor for the cause, and check that this node has peers"
+		return "this node's miner is paused: " + m.Paused, "check that this node has peers; the miner resumes by itself when the reason for its pause is gone"
 	case m.Hashrate == 0:
 		return "this node has only just begun to mine", "wait for its first block"
 	}
