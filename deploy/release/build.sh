@@ -61,6 +61,14 @@ pack() {
 	built+=("$2")
 }
 
+# licences_in MODULE prints the licence files in a module's directory that lie beside or above a package in $work/packages.
+licences_in() {
+	local file
+	find "$1" -type f -iregex '.*/\(licen[cs]e\|copying\|notice\|patents\)[^/]*' ! -name '*.go' | sort | while read -r file; do
+		if grep -qF "${file%/*}/" "$work/packages"; then echo "$file"; fi
+	done
+}
+
 build_site() {
 	python3 deploy/release/manual.py site "$work/site" "$COMMIT"
 	SITE_FOOTER="lp2pnode $VERSION" mkdocs build --strict -f "$work/site/mkdocs.yml" -d "$work/html"
@@ -125,14 +133,24 @@ for target; do
 			print "\"components\":[" list "]}"
 		}' >"$dir/sbom.cdx.json"
 	{
+		cat <<-END
+			This program contains the following Go modules without changes. The source code of each, including
+			those under the Mozilla Public License 2.0, is available from the repository that its path names,
+			and with the command: go mod download PATH@VERSION
+
+		END
 		printf '=== Go\n\n'
 		cat "$go_licence"
+		GOFLAGS='' CGO_ENABLED=0 GOOS=$os GOARCH=${arch%v7} go list -deps -f '{{.Dir}}/' ./cmd/lp2pnode >"$work/packages"
 		go version -m "$binary" | awk '$1 == "dep" { print $2 }' | xargs go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' |
 			while read -r path version dir; do
-				texts=$(find "$dir" -maxdepth 1 -type f -iregex '.*/\(licen[cs]e\|copying\|notice\|patents\)[^/]*' | sort)
+				texts=$(licences_in "$dir")
 				[ -n "$texts" ] || { echo "$path has no licence" >&2 && exit 1; }
-				printf '\n=== %s %s\n\n' "$path" "$version"
-				xargs -d '\n' cat <<<"$texts"
+				printf '\n=== %s %s\n' "$path" "$version"
+				while read -r text; do
+					printf '\n--- %s\n\n' "${text#"$dir/"}"
+					cat "$text"
+				done <<<"$texts"
 			done
 	} >"$dir/THIRD-PARTY-LICENSES.txt"
 
