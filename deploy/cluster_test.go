@@ -82,24 +82,25 @@ func TestImageBuildsInCleanClone(t *testing.T) {
 	}
 }
 
-// copyBuildContext copies the files of the repository, including new ones, except for the
-// paths in .dockerignore.
+// copyBuildContext copies the files of the repository, including new ones, except for those
+// that .dockerignore leaves out.
 func copyBuildContext(t *testing.T, to string) {
 	t.Helper()
 	list, err := os.ReadFile("../.dockerignore")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var ignored []string
-	for line := range strings.Lines(string(list)) {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
+	_, exceptions, ignoresAll := strings.Cut(string(list), "\n*\n")
+	if !ignoresAll {
+		t.Fatal("want .dockerignore to ignore everything, and then to list the exceptions")
+	}
+	var sent []string
+	for line := range strings.FieldsSeq(exceptions) {
+		path, isException := strings.CutPrefix(line, "!")
+		if !isException || strings.ContainsAny(path, "*?[\\") || !filepath.IsLocal(path) {
+			t.Fatalf(".dockerignore: %q is no exception for a plain path; this test does not support patterns", line)
 		}
-		if strings.ContainsAny(line, "*?[!\\") || !filepath.IsLocal(line) {
-			t.Fatalf(".dockerignore: %q is not a plain path; this test does not support patterns", line)
-		}
-		ignored = append(ignored, filepath.Clean(line))
+		sent = append(sent, filepath.Clean(path))
 	}
 	git := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	git.Dir = ".."
@@ -108,7 +109,7 @@ func copyBuildContext(t *testing.T, to string) {
 		t.Fatalf("list the files of a clean clone: %v", err)
 	}
 	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
-		if slices.ContainsFunc(ignored, func(path string) bool { return name == path || strings.HasPrefix(name, path+"/") }) {
+		if !slices.ContainsFunc(sent, func(path string) bool { return name == path || strings.HasPrefix(name, path+"/") }) {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join("..", name))
@@ -125,9 +126,16 @@ func copyBuildContext(t *testing.T, to string) {
 	}
 }
 
-// TestClusterOfContainers starts one cluster and checks several claims with it.
+// TestClusterOfContainers checks several claims with one cluster for each version of Compose.
 func TestClusterOfContainers(t *testing.T) {
-	c := newCluster(t)
+	t.Run("installed Compose", func(t *testing.T) { checkCluster(t, newCluster(t, composeTool)) })
+	t.Run("Compose "+currentCompose, func(t *testing.T) {
+		tier.Need(t, tier.Long)
+		checkCluster(t, newCluster(t, buildCompose))
+	})
+}
+
+func checkCluster(t *testing.T, c *cluster) {
 	if _, err := c.exec("deploy/binary.sh"); err != nil {
 		t.Fatal(err)
 	}
@@ -157,6 +165,7 @@ func TestClusterOfContainers(t *testing.T) {
 		{"a validator that is cut off is unhealthy until it returns", checkCutOff},
 		{"both networks form by mDNS alone", checkWithoutBootstrap},
 		{"both networks form by bootstrap names alone", checkWithoutMulticast},
+		{"the gateway starts, and the manual's command removes everything", checkGatewayAndRemoval},
 	} {
 		if !t.Run(step.claim, func(t *testing.T) { step.check(t, c) }) {
 			return // the next steps need this one
@@ -375,13 +384,13 @@ type cluster struct {
 
 // newCluster builds a cluster that is removed when the test ends. It skips the test if a tool
 // is missing.
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T, compose func(*testing.T) []string) *cluster {
 	t.Helper()
 	tier.Need(t, tier.Containers)
 	if out, err := exec.Command("docker", "info").CombinedOutput(); err != nil {
 		t.Skipf("no Docker engine: %v: %s", err, lastLine(out))
 	}
-	c := &cluster{t: t, compose: composeTool(t), project: fmt.Sprintf("lp2ptest%d", os.Getpid())}
+	c := &cluster{t: t, compose: compose(t), project: fmt.Sprintf("lp2ptest%d", os.Getpid())}
 	c.image = c.project + ":test"
 	apiPort, p2pPort := portOrFree("9471"), portOrFree("9470")
 	c.api = client.New("http://127.0.0.1:" + apiPort)
@@ -416,7 +425,7 @@ func (c *cluster) remove() {
 		out, _ := c.try("logs", "--no-color", "--tail", "60")
 		c.t.Logf("end of the containers' logs:\n%s", out)
 	}
-	if out, err := c.try("down", "-v", "--remove-orphans", "--timeout", "10"); err != nil {
+	if out, err := c.try("--profile", "*", "down", "-v", "--remove-orphans", "--timeout", "10"); err != nil {
 		c.t.Errorf("remove the cluster: %v: %s", err, out)
 	}
 	if exec.Command("docker", "image", "inspect", c.image).Run() != nil {
