@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -82,7 +81,7 @@ func (m *mdns) run(ctx context.Context, found func(announcement)) {
 // describeSearch returns the message for the log when mDNS has begun on some interfaces.
 func describeSearch(used []lanInterface) string {
 	for _, i := range used {
-		if i.Flags&net.FlagLoopback == 0 && !(netif.Interface{Interface: i.Interface}).ForContainers() {
+		if (netif.Interface{Interface: i.Interface}).MayLeadToLAN() {
 			return "looking for peers on the LAN"
 		}
 	}

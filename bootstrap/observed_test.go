@@ -27,9 +27,9 @@ func TestLogSpeaksOfALANOnlyIfAnInterfaceLeadsToOne(t *testing.T) {
 	for names, want := range map[string]bool{"lo": false, "docker0": false, "eth0": true, "docker0 wlan0": true} {
 		var used []lanInterface
 		for name := range strings.FieldsSeq(names) {
-			i := net.Interface{Name: name}
+			i := net.Interface{Name: name, Flags: net.FlagRunning}
 			if name == "lo" {
-				i.Flags = net.FlagLoopback
+				i.Flags |= net.FlagLoopback
 			}
 			used = append(used, lanInterface{Interface: i})
 		}

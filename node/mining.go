@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/miner"
@@ -142,9 +144,14 @@ func (n *Node) whyStarting() string {
 		hasSaved:     n.connector.HasPeers(),
 		hasFounders:  n.connector.HasEntries() && len(n.cfg.Bootstrap) == 0,
 		needsOthers:  n.hasOtherValidator(),
-		usesMDNS:     n.cfg.MDNS && n.admission.isOpen(),
+		usesMDNS:     n.cfg.MDNS && n.admission.isOpen() && time.Since(n.running) < lanSearch && hasLAN(),
 		uptime:       time.Since(n.running),
 	}.whyWaiting()
+}
+
+func hasLAN() bool {
+	interfaces, _ := netif.List() // Without the list, the reason does not speak of a LAN.
+	return slices.ContainsFunc(interfaces, netif.Interface.MayLeadToLAN)
 }
 
 func (s start) whyWaiting() string {

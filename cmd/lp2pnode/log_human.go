@@ -114,7 +114,7 @@ var sentences = map[string]struct {
 	"peer disconnected": {"", "peer disconnected\t$peer\tafter $after\t$why"},
 	"peer penalized":    {screen.Yellow, "peer penalized\t$peer\t$points of $of points\t$reason: $error"},
 
-	"looking for peers on the LAN": {"", "announced on the LAN by mDNS"}, // The miner says that it waits for the search.
+	"looking for peers on the LAN": {"", "announced on the LAN by mDNS\ton $interfaces"}, // The miner says that it waits for the search.
 
 	"mDNS has no LAN, looking for peers on this machine only": {"", "mDNS has no LAN, looking for peers on this machine only\t$skipped"},
 }
@@ -149,6 +149,7 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	e := screen.Event{At: r.Time}
 	if sentence, isFrequent := sentences[r.Message]; isFrequent {
 		values["found"] = foundText(values["found_by"], values["seen_by_mdns"] == "true")
+		values["interfaces"], values["skipped"] = strings.Trim(values["interfaces"], "[]"), strings.Trim(values["skipped"], "[]")
 		values["why"] = reasonText(values["reason"], values["detail"])
 		e.Colour = sentence.colour
 		e.Columns = fillIn(sentence.text, values)

@@ -38,6 +38,8 @@ func TestTerminalLogIsShortAndAligned(t *testing.T) {
 		log.Info("peer disconnected", "peer", peer, "reason", "closed", "detail", "", "after", 366*time.Second)
 		log.Info("reorg", "height", 44, "hash", hash, "blocks", 3, "depth", 2)
 		log.Info("mining paused", "reason", "looking for peers on the LAN")
+		log.Info("looking for peers on the LAN", "interfaces", []string{"eth0"}, "skipped", []string{})
+		log.Info("mDNS has no LAN, looking for peers on this machine only", "interfaces", []string{"lo"}, "skipped", []string{})
 		log.With("count", 3).Info("something else", "peer", peer)
 		log.Error("writes paused", "reason", "the disk is full", "free", 5, "hint", "free some space")
 		log.Warn("odd", "error", errors.New("one\ntwo\x1b[2J"))
@@ -49,6 +51,8 @@ func TestTerminalLogIsShortAndAligned(t *testing.T) {
   peer disconnected           …oaMtimQ5  after 6m6s  closed
   switched to another branch  000000…0000f9  block 44, 2 reverted, 3 added
   mining paused               looking for peers on the LAN
+  announced on the LAN by mDNS  on eth0
+  mDNS has no LAN, looking for peers on this machine only
   something else              count 3  peer …oaMtimQ5
   error: writes paused        the disk is full  free 5
           free some space

@@ -88,6 +88,7 @@ func TestStatusEndsWithEachProblemAndStatesItsCauseOnce(t *testing.T) {
 		"writes_paused": func(s *client.Status) {
 			s.WritesPaused, s.Mining, s.MiningPaused = cause, false, cause
 			s.Warnings = []client.Check{{Name: "mining", Code: "mining_paused", Detail: "paused: " + cause}}
+			s.Problems = slices.Insert(s.Problems, 0, client.Check{Name: "tip", Code: "no_blocks", Detail: "paused: " + cause})
 		},
 	} {
 		s := healthyMiner()
@@ -95,7 +96,7 @@ func TestStatusEndsWithEachProblemAndStatesItsCauseOnce(t *testing.T) {
 		repeat(s)
 		got := printedAt(200, func(out *printer) { printStatus(out, s) })
 		isLast := regexp.MustCompile(`\nproblem +one: it is the cause\nproblem +two: another\n$`).MatchString(got)
-		if !isLast || strings.Count(got, cause) != 1 || !strings.Contains(got, "no (one, two)") {
+		if !isLast || strings.Count(got, cause) != 1 || !strings.Contains(got, "one, two)") {
 			t.Errorf("%s: got:\n%s", code, got)
 		}
 		if piped := printedAt(0, func(out *printer) { printStatus(out, s) }); regexp.MustCompile(`problem|see below|cut off\n`).MatchString(piped) {
@@ -108,7 +109,8 @@ func TestStatusKeepsACauseThatNoProblemStates(t *testing.T) {
 	s := healthyMiner()
 	s.Problems = []client.Check{{Name: "tls", Code: "certificate_expired", Detail: "it has expired"}}
 	s.Warnings = []client.Check{{Name: "mining", Code: "mining_paused", Detail: "paused: nobody is there"}}
-	s.Mining, s.MiningPaused, s.Duplicate, s.CutOffCode, s.CutOff = false, "nobody is there", "a twin runs", "no_peers", "it has no peers"
+	s.Mining, s.MiningPaused, s.Duplicate, s.CutOffCode, s.CutOff = false, "nobody is there", "a twin runs", "remembered_unreachable", "it has no peers"
+	s.Warnings = append(s.Warnings, client.Check{Code: s.CutOffCode, Detail: "none connected"})
 	got := printedAt(200, func(out *printer) { printStatus(out, s) })
 	for _, want := range []string{"nobody is there", "a twin runs", "it has no peers"} {
 		if strings.Count(got, want) != 1 {

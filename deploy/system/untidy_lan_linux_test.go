@@ -134,8 +134,11 @@ func TestLANDoctorNotesALostLinkBesideAVPN(t *testing.T) {
 		l.on(m.name, append([]string{"ip", "link"}, strings.Fields(line)...)...)
 	}
 	m.awaitDiscovery("a failed dial", func(d client.Discovery) bool { return len(d.Missing) > 0 })
-	m.expect(1, "note +there is no link on eth[12]", "doctor") // The node still has a peer.
+	if report := m.expect(1, "", "doctor"); strings.Contains(report, "no link") {
+		t.Errorf("the cable is plugged in, but doctor says:\n%s", report)
+	}
 	l.cable(m.name, "down")
+	m.expect(1, "note +there is no link on .*eth0", "doctor") // The node need not have lost its peer yet.
 	other.stop()
 	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
 	if report := m.expect(1, "note +there is no link on .*eth0", "doctor"); strings.Contains(report, "plug in") {

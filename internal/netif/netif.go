@@ -28,6 +28,11 @@ type Interface struct {
 // ForContainers reports whether the interface is the bridge of a container network.
 func (i Interface) ForContainers() bool { return containerBridge.MatchString(i.Name) }
 
+// MayLeadToLAN reports whether the interface has a carrier, and is neither loopback nor the bridge of a container network.
+func (i Interface) MayLeadToLAN() bool {
+	return i.Flags&net.FlagRunning != 0 && i.Flags&net.FlagLoopback == 0 && !i.ForContainers()
+}
+
 // auxiliary matches the interfaces that normally have no address, such as the ports of virtual bridges.
 var auxiliary = regexp.MustCompile(`^(veth|vnet|tap|cali|lxc|awdl|llw|utun|anpi)`)
 

@@ -47,7 +47,7 @@ func (r Result) isSymptom() bool { return r.isCutOff || r.isFor(symptoms...) }
 
 // isEffect reports whether absent peers would explain a result. A node without peers gets no blocks while its miner waits.
 func (c *checker) isEffect(r Result) bool {
-	return r.isSymptom() || r.isFor(condition.NoNewBlocks) && c.status.Peers == 0 && c.status.MiningPaused != ""
+	return r.isSymptom() || r.isFor(condition.NoNewBlocks, condition.MiningPaused) && c.status.Peers == 0 && c.status.MiningPaused != ""
 }
 
 func (r Result) isFor(causes ...condition.Cause) bool {
@@ -99,6 +99,12 @@ func (c *checker) byCause(results []Result) []Result {
 	if isExplained && len(effects) > 0 {
 		causes = append(causes, c.consequence(effects))
 		others = slices.DeleteFunc(others, c.isEffect)
+		for _, r := range effects {
+			if r.isFor(condition.MiningPaused) { // It says how to mine alone.
+				r.OK, r.Note = true, true
+				others = append(others, r)
+			}
+		}
 	}
 	lines := slices.Concat(causes, others)
 	slices.SortStableFunc(lines, func(a, b Result) int { return cmp.Compare(a.rank(), b.rank()) })

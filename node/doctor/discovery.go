@@ -74,18 +74,19 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 	return results
 }
 
-// checkLinks names the interfaces without a link if a node that does not use mDNS is cut off or misses other machines.
-// With mDNS, checkInterfaces names them. It sees only the interfaces of this machine, so the node has to run here.
+// checkLinks names the interfaces without a link if a node that does not use mDNS is cut off, or misses other machines
+// and may lack a link. With mDNS, checkInterfaces names them. It sees only the interfaces of this machine, so the node
+// has to run here.
 func (c *checker) checkLinks(context.Context) []Result {
 	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || !c.isLocal {
 		return nil
 	}
+	interfaces, _ := netif.List() // Without the list, only this hint is missing.
 	isCutOff := c.status.CutOff != ""
-	missesMachines := c.reportsByCause() && slices.ContainsFunc(c.discovery.Missing, isRemote)
+	missesMachines := c.reportsByCause() && slices.ContainsFunc(c.discovery.Missing, isRemote) && mayLackLink(interfaces)
 	if !isCutOff && !missesMachines {
 		return nil
 	}
-	interfaces, _ := netif.List() // Without the list, only this hint is missing.
 	var names []string
 	for _, i := range interfaces {
 		if i.Flags&net.FlagRunning == 0 && !i.ForContainers() {

@@ -3,6 +3,8 @@ package doctor
 import (
 	"fmt"
 	"net"
+	"regexp"
+	"slices"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -25,6 +27,15 @@ func deadLinks(interfaces []netif.Interface) (names []string) {
 		}
 	}
 	return names
+}
+
+// virtualLink matches the interfaces of VPNs and virtual machines, which keep their carrier without a cable.
+var virtualLink = regexp.MustCompile(`^(tun|utun|tap|wg|tailscale|zt|vmnet|vboxnet|virbr)`)
+
+// mayLackLink reports whether each interface with a carrier seems to be virtual. That is a guess, which is only worth a note.
+func mayLackLink(interfaces []netif.Interface) bool {
+	isVirtual := func(i netif.Interface) bool { return i.ForContainers() || virtualLink.MatchString(i.Name) }
+	return len(deadLinks(slices.DeleteFunc(slices.Clone(interfaces), isVirtual))) > 0
 }
 
 // isRemote reports whether a peer may be on another machine.

@@ -24,14 +24,18 @@ func TestLinkIsLostOnlyIfNoInterfaceHasACarrier(t *testing.T) {
 		if got := deadLinks(append(offline, named(name, net.FlagRunning))); got != nil {
 			t.Errorf("with %s: got %q", name, got)
 		}
+		if got := mayLackLink(append(offline, named(name, net.FlagRunning))); got == (name == "wlan0") {
+			t.Errorf("with %s: the guess that a link is missing is %v", name, got)
+		}
 	}
 }
 
 func TestOldTipOfAWaitingMinerIsNoSecondProblem(t *testing.T) {
-	for status, problems := range map[*client.Status]int{{MiningPaused: "waiting"}: 1, {Mining: true}: 2, {MiningPaused: "waiting", Peers: 1}: 2} {
+	for status, problems := range map[*client.Status]int{{MiningPaused: "waiting"}: 1, {Mining: true}: 3, {MiningPaused: "waiting", Peers: 1}: 3} {
 		c := &checker{status: status, discovery: &client.Discovery{Missing: []client.MissingPeer{{ID: "absent"}}}}
-		got := c.byCause([]Result{problem("", "old").as(condition.NoNewBlocks), problem("", "absent").about("absent")})
-		if len(filter(got, Result.isProblem)) != problems {
+		paused := problem("", "paused").as(condition.MiningPaused)
+		got := c.byCause([]Result{problem("", "old").as(condition.NoNewBlocks), paused, problem("", "absent").about("absent")})
+		if len(filter(got, Result.isProblem)) != problems || !strings.Contains(fmt.Sprint(got), "paused") {
 			t.Errorf("with %d peers and the pause %q: got %+v", status.Peers, status.MiningPaused, got)
 		}
 	}
