@@ -28,7 +28,7 @@ import (
 type watchedNode struct {
 	*node.Node
 	url    string
-	isLate atomic.Bool // it answers nothing until a writer asks for the rules, so the check at the start of a command fails
+	isLate atomic.Bool // it gives no status until a writer asks for the rules, so the check at the start of a command fails
 
 	mu       sync.Mutex
 	requests []string // with their tokens; guarded by mu
@@ -45,7 +45,7 @@ func newWatchedNode(t *testing.T, params chain.Params, auth api.Auth) *watchedNo
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/genesis" {
 			n.isLate.Store(false)
-		} else if n.isLate.Load() {
+		} else if r.URL.Path == "/v1/status" && n.isLate.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		n.mu.Lock()
