@@ -255,6 +255,9 @@ func TestGoodbyeVoidsTheLastAnnouncement(t *testing.T) {
 		l.inspect(func(c *Connector, _ time.Time) {
 			c.handleGoodbye(neighbour)
 			c.handleGoodbye(stranger)
+			if !c.book.peers[neighbour].announced.IsZero() {
+				t.Error("the book still wants the neighbour for its announcement")
+			}
 		})
 		if !wires.LastAnnounced(neighbour).IsZero() || !wires.WasAnnounced(neighbour) || wires.WasAnnounced(stranger) {
 			t.Error("want a neighbour without a current announcement, and a stranger that was never announced")
