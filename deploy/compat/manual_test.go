@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
@@ -27,7 +28,9 @@ var (
 func TestHelpTopicsAndAnchorsOfReleasesAreKept(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	eachReleaseSince(t, firstWithManual, func(t *testing.T, r release) {
+	releases.EachWithTwins(t, firstWithManual, func(t *testing.T, commit string) {
+		t.Parallel()
+		r := release(commit)
 		if exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run() != nil {
 			t.Skipf("this clone does not have commit %s (run git fetch --unshallow)", r)
 		}

@@ -23,7 +23,7 @@ func TestLedgerEndsWithAValidatorAndClientsOfARelease(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	all := releases.All()
-	for _, release := range all[slices.Index(all, lastWithSlotsOnly) : slices.Index(all, lastWithoutEnd)+1] {
+	for _, release := range releases.WithoutTwins(all[slices.Index(all, lastWithSlotsOnly) : slices.Index(all, lastWithoutEnd)+1]) {
 		t.Run(release, func(t *testing.T) { endBesideRelease(t, release) })
 	}
 }
