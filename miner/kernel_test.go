@@ -31,13 +31,14 @@ func TestKernelFindsAHitInEachLane(t *testing.T) {
 
 // A machine with AVX-512 would run such a kernel, and an older one would crash.
 func TestAVX2KernelUsesOnlyItsOwnRegisters(t *testing.T) {
-	source, err := os.ReadFile("kernel_amd64.s")
-	text := regexp.MustCompile(`(?s)TEXT ·scanAVX2.*?\bRET\b`).Find(source)
-	if text == nil {
-		t.Fatalf("the kernel is missing: %v", err)
-	}
-	if register := regexp.MustCompile(`\b([XY](1[6-9]|[23]\d)|[ZK]\d+)\b`).Find(text); register != nil {
-		t.Errorf("it uses %s", register)
+	for _, file := range []string{"kernel_avx2_amd64.s", "kernel_rounds_amd64.h"} {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if register := regexp.MustCompile(`\b([XY](1[6-9]|[23]\d)|[ZK]\d+)\b`).Find(source); register != nil {
+			t.Errorf("%s uses %s", file, register)
+		}
 	}
 }
 

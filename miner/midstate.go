@@ -43,7 +43,7 @@ var varies = func() (v [64]bool) {
 }()
 
 // midstate is the part of the computation that all hashes with one seal and one
-// high word of the nonce share. The assembly reads it at fixed offsets.
+// high word of the nonce share. The assembly takes its offsets from go_asm.h.
 type midstate struct {
 	part  [64]uint32 // the sum of the terms of W[t] that do not vary
 	round [64]uint32 // K[t], plus W[t] if that does not vary
