@@ -17,13 +17,7 @@ func TestProgramServesUsersOfReleases(t *testing.T) {
 		t.Errorf("a release would not freeze the JSON of these commands (use them in scenario_test.go): %s", strings.Join(unused, ", "))
 	}
 	eachRelease(t, func(t *testing.T, r release) {
-		t.Run("interface", func(t *testing.T) {
-			frozen := facts{}
-			for line := range strings.Lines(readFile(t, r.file("interface.txt"))) {
-				frozen[strings.TrimSpace(line)] = true
-			}
-			r.report(t, today.breaks(frozen))
-		})
+		t.Run("interface", func(t *testing.T) { r.report(t, today.breaks(r.frozenFacts(t))) })
 		t.Run("files", func(t *testing.T) { readFiles(t, r, today.path) })
 	})
 }

@@ -2,12 +2,14 @@
 // what a release stored opens whole. Each release has a directory in testdata, named after
 // its commit:
 //
-//	interface.txt   its commands, flags, settings, routes, JSON fields and metrics
+//	interface.txt   the commands, flags, settings, routes, JSON fields and metrics that it added (+)
+//	                to those of the release before it, or removed (-)
 //	data.zip        files that it wrote, and its answers about them
 //	exceptions.txt  what it cannot have any more, and why; optional
 //
 // `make freeze COMMIT=…` writes the first two, which never change after that, and adds the release
-// to the list in deploy/internal/releases.
+// to the list in deploy/internal/releases. The file testdata/go.mod keeps these directories out of the
+// module that a user of the library downloads.
 package compat_test
 
 import (
@@ -60,13 +62,23 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 }
 
 func eachReleaseSince(t *testing.T, first string, test func(*testing.T, release)) {
+	needFrozenData(t)
 	releases.Each(t, first, func(t *testing.T, commit string) {
 		t.Parallel()
 		test(t, release(commit))
 	})
 }
 
+// needFrozenData skips the test in a downloaded module, which has no directory testdata.
+func needFrozenData(t *testing.T) {
+	t.Helper()
+	if _, err := os.Stat("testdata"); errors.Is(err, fs.ErrNotExist) {
+		t.Skip("only a clone of the repository has the frozen releases")
+	}
+}
+
 func TestListedAndFrozenReleasesAreTheSame(t *testing.T) {
+	needFrozenData(t)
 	listed := facts{}
 	for _, commit := range releases.All() {
 		listed[release(commit).file("data.zip")] = true
@@ -120,13 +132,14 @@ func TestFreeze(t *testing.T) {
 	if _, err := os.Stat(r.file("interface.txt")); err == nil {
 		t.Fatalf("%s exists: a release is frozen only once", r.file("interface.txt"))
 	}
+	before := release(releases.Newest()).frozenFacts(t)
 	p := newProgram(t, path, t.TempDir())
 	p.useEverything(parts{"key": (*program).writeEncryptedKey}) // only here, because encryption is slow
 	newProgram(t, registry, p.dir).useRegistry()
 	archive := p.pack()
 	check(t, os.MkdirAll(r.file(""), 0o755))
 	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
-	check(t, os.WriteFile(r.file("interface.txt"), []byte(strings.Join(p.facts.sorted(), "\n")+"\n"), 0o644))
+	check(t, os.WriteFile(r.file("interface.txt"), []byte(p.facts.changesSince(before)), 0o644))
 	check(t, os.WriteFile(listOfReleases, []byte(readFile(t, listOfReleases)+string(r)+"\n"), 0o644))
 }
 
