@@ -12,8 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// validate is the topic validator. GossipSub relays and delivers only the messages that it accepts, so an invalid
-// block reaches neither the chain nor another peer.
+// validate is the topic validator. GossipSub relays and delivers only the messages that it accepts. For a block, it checks
+// the rules that need no accounts. A block that overspends is therefore relayed, and the ledger drops it instead of storing it.
 func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if from == g.n.host.ID() {
 		return g.acceptOwn(m)
