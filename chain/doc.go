@@ -1,5 +1,6 @@
 // Package chain has the data types of the ledger and its rules, as pure functions over values. It
-// implements §1 to §7 and §9 of docs/protocol.md, and has no I/O, clock, goroutine or log.
+// implements §1 to §7, §9 and the blocks, votes and certificates of §12 of docs/protocol.md, and has no
+// I/O, clock, goroutine or log. It reads random numbers only to verify signatures in batches.
 //
 // [ParseParams] reads a genesis file, and [NewRules] makes the [Rules] of that chain. Most other
 // calls start from them:
