@@ -166,7 +166,8 @@ func newExplain(c *cli) *cobra.Command {
 			case message == "":
 				return usagef("MESSAGE is missing; see lp2pnode explain --help")
 			case !ok:
-				return fmt.Errorf("the manual does not explain %.200q: lp2pnode help errors lists the messages that it knows", message)
+				return fmt.Errorf("lp2pnode help errors does not list %.200q: for a code of status or doctor, see lp2pnode help health, "+
+					"and for one of verify, see lp2pnode help verdicts", message)
 			}
 			return show(c, func(out *printer, _ any) {
 				out.row("message", found.Message)
