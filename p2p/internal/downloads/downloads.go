@@ -9,6 +9,12 @@
 // often their transactions. A block that finality has ruled out counts as the same thing as any other, since its
 // transactions come again in a later one. Transactions compete with every other download, and give way to blocks. While
 // the node's own link is full, even fast ones give way to a block that is vouched for, unless their peer has done so lately.
+// The link counts as full while the round trips to more than half of the peers, and to at least two, wait in a queue.
+// The missing transactions of a validator's block are vouched for, as are blocks that validators have voted for, and new
+// blocks from a validator or a bootstrap peer.
+//
+// A download that has run for two seconds also ends if the node has meanwhile stored its last block, or the one that is
+// arriving and has over 64 KiB.
 //
 // A peer that has given way does not try again for some minutes, unless the winner falls to a quarter of their joint speed.
 // Downloads over a fast link end before any of this applies. Giving way wastes little, since package peerlink keeps
