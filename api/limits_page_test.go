@@ -65,6 +65,9 @@ func limitsTable(t *testing.T) string {
 	row("validators, and organisations", "refused", "%d and %d", chain.MaxValidators, chain.MaxOrganisations)
 	row("the mempool", "429, or cheaper transactions are evicted", "a quarter of the memory, from %d to %d MiB",
 		defaults.PoolBytes(1)>>20, defaults.PoolBytes(math.MaxInt64)>>20)
+	row("the waiting transactions of one key", "429 for the next nonce, and rule `nonce` for a later one",
+		"`max_block_bytes` divided by %d, from 64 to 4,096, which is %d by default",
+		chain.MinTransactionBytes, node.LANParams().MaxBlockBytes/chain.MinTransactionBytes)
 
 	heading("The size of a request to the node")
 	row("the URL and the headers together", "431, without the number", "%d KiB, with a tolerance of 4 KiB", maxHeaderBytes>>10)
@@ -73,7 +76,7 @@ func limitsTable(t *testing.T) string {
 	row("the body for `/v1/receipts/verify`", "413", "%d bytes", chain.MaxReceiptBytes)
 	row("any other body", "413", "%d KiB", operation(submitRoutes, "POST /v1/any", "", "").MaxBodyBytes>>10)
 	row("the depth of a block's JSON", "rule `form`", "8 levels")
-	row("the transactions in a batch", "413", "%d", maxBatchLines)
+	row("the transactions in a batch request", "413", "%d", maxBatchLines)
 
 	heading("The time of a request to the node")
 	row("the time to send the headers", "the connection is closed", "%.0f s", headerTimeout.Seconds())
