@@ -1,9 +1,11 @@
 package datadir
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -43,5 +45,16 @@ func TestPowerCutDuringFillLeavesAWholeDatabaseOrNone(t *testing.T) {
 	}
 	if cuts != len(names) {
 		t.Errorf("want %d renamings, got %d", len(names), cuts)
+	}
+}
+
+func TestPebbleSeesNoDatabaseWithoutItsMarker(t *testing.T) {
+	mem := vfs.NewMem()
+	db, err := pebble.Open("/db", &pebble.Options{FS: mem})
+	succeed(t, err)
+	succeed(t, db.Close())
+	succeed(t, forEach(mem, "/db", isMarker, func(name string) error { return mem.Remove("/db/" + name) }))
+	if _, err := pebble.Open("/db", &pebble.Options{FS: mem, ErrorIfNotExists: true}); !errors.Is(err, pebble.ErrDBDoesNotExist) {
+		t.Errorf("want %v, got %v", pebble.ErrDBDoesNotExist, err)
 	}
 }
