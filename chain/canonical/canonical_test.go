@@ -140,3 +140,10 @@ func FuzzFromJSON(f *testing.F) {
 		}
 	})
 }
+
+func TestSyntaxErrorDoesNotNameTheLibrary(t *testing.T) {
+	_, err := canonical.FromJSON([]byte(`{"a":?}`), new(inner))
+	if err == nil || !strings.Contains(err.Error(), "invalid character") || strings.Contains(err.Error(), "json") {
+		t.Errorf("got %v", err)
+	}
+}

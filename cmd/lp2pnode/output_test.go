@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
@@ -232,6 +234,17 @@ func TestReasonOfAPeerIsShort(t *testing.T) {
 	} {
 		if got := reasonText("no answer", detail); got != want {
 			t.Errorf("%q: want %q, got %q", detail, want, got)
+		}
+	}
+}
+
+func TestReasonLeavesOutTheErrorCodesOfLibp2p(t *testing.T) {
+	for want, err := range map[string]error{
+		"no answer: stream reset (remote)":      &network.StreamError{Remote: true, TransportError: io.EOF},
+		"no answer: connection closed (remote)": &network.ConnError{Remote: true, ErrorCode: network.ConnGarbageCollected},
+	} {
+		if got := reasonText("no answer", err.Error()); got != want {
+			t.Errorf("want %q, got %q", want, got)
 		}
 	}
 }

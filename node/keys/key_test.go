@@ -380,3 +380,16 @@ func BenchmarkUnlock(b *testing.B) {
 		}
 	}
 }
+
+func TestErrorDoesNotRepeatAKeyInsideBrokenArmor(t *testing.T) {
+	secret := fromHex(t, strings.Repeat("5c", 32)).Text()
+	for want, text := range map[string]string{
+		"invalid first line":   armor.Header + secret + "\n",
+		"invalid closing line": armor.Header + "\nAAAA\n" + secret + "\n",
+	} {
+		_, err := keys.DecodeCheap([]byte(text), passphrase(t, "secret"))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret[20:40]) {
+			t.Errorf("want %q without the key, got %v", want, err)
+		}
+	}
+}
