@@ -46,8 +46,11 @@ func TestPeerThatForgetsItsLongBackoffIsStillHeard(t *testing.T) {
 		send(&pb.RPC{Control: &pb.ControlMessage{Prune: []*pb.ControlPrune{{TopicID: topic, Backoff: new(uint64(60))}}}})
 		for range 4 {
 			time.Sleep(12 * time.Second) // virtual
-			// The second GRAFT stands for that of the topic finality.
-			send(&pb.RPC{Control: &pb.ControlMessage{Graft: []*pb.ControlGraft{{TopicID: topic}, {TopicID: topic}}}})
+			// The second GRAFT stands for that of the topic finality. GossipSub would ignore it in the same RPC.
+			for range 2 {
+				send(&pb.RPC{Control: &pb.ControlMessage{Graft: []*pb.ControlGraft{{TopicID: topic}}}})
+				time.Sleep(time.Second) // virtual
+			}
 		}
 		time.Sleep(time.Second)
 		block := b.mine(t, 1, "")
