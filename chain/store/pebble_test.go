@@ -77,6 +77,44 @@ func TestWriteFailsInsteadOfWaitingForACompactionThatDamageHasStopped(t *testing
 	}
 }
 
+// Pebble reports a stall only when it begins, which may be before the compaction that should end it meets damage.
+func TestWaitingWriteFailsWhenItsCompactionMeetsDamage(t *testing.T) {
+	mem := vfs.NewMem()
+	var holdsReads atomic.Bool
+	stalled := make(chan struct{})
+	disk := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpOpen && strings.HasSuffix(op.Path, ".sst") && holdsReads.Load() {
+			<-stalled
+		}
+		return nil
+	}))
+	var db *pebbledb.DB
+	db, err := pebbledb.Open(disk, chainDir, pebbledb.Options{Create: true, Tune: func(o *pebble.Options) {
+		o.CacheSize = pebbledb.NoCache
+		o.DisableTableStats = true
+		o.L0CompactionThreshold = 4
+		o.L0StopWritesThreshold = 8
+		o.EventListener = new(pebble.TeeEventListener(*o.EventListener, pebble.EventListener{
+			WriteStallBegin: func(pebble.WriteStallBeginInfo) { close(stalled) },
+			// This runs after the listener of pebbledb, and ends a write that would otherwise wait for ever.
+			BackgroundError: func(error) { _ = db.Fail(errors.New("the write still waits")) },
+		}))
+	}})
+	succeed(t, err)
+	addTable := func() error {
+		return db.Run(func() error { return errors.Join(db.Set([]byte("key"), nil, pebble.NoSync), db.Flush()) })
+	}
+	succeed(t, addTable())
+	flip(t, mem, filesOf(t, mem, ".sst")[0], 0)
+	holdsReads.Store(true)
+	for i := 0; i < 20 && err == nil; i++ {
+		err = addTable()
+	}
+	if !errors.Is(err, pebbledb.ErrDamaged) {
+		t.Errorf("want an error that names the damage, got %v", err)
+	}
+}
+
 func TestPebbleMeasuresSyncsInNanoseconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var isSlow atomic.Bool

@@ -56,6 +56,7 @@ type DB struct {
 	files   *databaseFS // what Pebble uses
 	damage  damage
 	running atomic.Bool // pebble.Open has returned
+	stalled atomic.Bool // a write waits for a compaction
 	mended  atomic.Bool // Open has restored the manifest from its mirror
 	copies  sync.Map    // for the path of each running Copy, its *checkpoint
 

@@ -117,18 +117,26 @@ func (d *DB) events() *pebble.EventListener {
 				_ = d.Fail(err)  // Run returns it
 				runtime.Goexit() // or Pebble tries again at once, for ever
 			}
-			d.damage.stopsCompactions.Store(true)
 			_ = d.note(err) // Damage returns it
+			d.damage.stopsCompactions.Store(true)
+			d.failEndlessStall()
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			_ = d.note(Damaged("%s: %s", info.Path, firstLine(info.Details)))
 		},
 		WALCreated: func(info pebble.WALCreateInfo) { d.stopIf(info.Err) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			if d.damage.stopsCompactions.Load() && strings.HasPrefix(info.Reason, "L0") { // it would never end
-				_ = d.Fail(fmt.Errorf("no more writes fit until the next start, because of %w", d.Damage()))
-			}
+			d.stalled.Store(strings.HasPrefix(info.Reason, "L0"))
+			d.failEndlessStall()
 		},
+		WriteStallEnd: func() { d.stalled.Store(false) },
+	}
+}
+
+// failEndlessStall fails a write that waits for a compaction which damage has stopped. Either can come first.
+func (d *DB) failEndlessStall() {
+	if d.stalled.Load() && d.damage.stopsCompactions.Load() {
+		_ = d.Fail(fmt.Errorf("no more writes fit until the next start, because of %w", d.Damage()))
 	}
 }
 
