@@ -27,7 +27,7 @@
 #define OLD Y11
 #define TERM Y12
 
-// Only the macros of this file use these two registers.
+// Only this file uses these two registers.
 #define T0 Y13
 #define T1 Y14
 
@@ -40,7 +40,8 @@
 	VPBROADCASTD word, T0; \
 	VPADDD       T0, to, to
 
-// BROADCAST copies a general register to each lane of T0, whose low half is X13.
+// BROADCAST copies a general register to each lane of T0, whose low half is X13. Doing that in one
+// instruction would need AVX-512.
 #define BROADCAST(word) \
 	VMOVD        word, X13; \
 	VPBROADCASTD X13, T0

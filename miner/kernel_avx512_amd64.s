@@ -32,7 +32,7 @@
 #define OLD Z11
 #define TERM Z12
 
-// Only the macros of this file use these two registers.
+// Only this file uses these two registers.
 #define T0 Z13
 #define T1 Z14
 

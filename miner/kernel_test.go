@@ -39,6 +39,9 @@ func TestAVX2KernelUsesOnlyItsOwnRegisters(t *testing.T) {
 		if register := regexp.MustCompile(`\b([XY](1[6-9]|[23]\d)|[ZK]\d+)\b`).Find(source); register != nil {
 			t.Errorf("%s uses %s", file, register)
 		}
+		if instruction := regexp.MustCompile(`\.BCST|VPRO[LR]|VPTERNLOG|VMOVDQ[AU]\d+|VPCMPU`).Find(source); instruction != nil {
+			t.Errorf("%s uses %s, which needs AVX-512", file, instruction)
+		}
 	}
 }
 
