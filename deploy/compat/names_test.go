@@ -46,6 +46,7 @@ func TestWiringPackagesGetNoNewNames(t *testing.T) {
 // Each exported name is promised for ever, so a new one has to be a decision.
 func TestExportedNamesAreListed(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	needFrozenData(t)
 	t.Parallel()
 	const path = "testdata/api.txt"
 	now := exportedNames(loadModule(t, "../.."))

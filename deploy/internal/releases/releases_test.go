@@ -72,6 +72,6 @@ func TestTwinsAreTheReleasesWithOneProgram(t *testing.T) {
 		}
 	}
 	if !maps.Equal(found, twins) {
-		t.Errorf("the history has the twins %v, but releases.go lists %v", found, twins)
+		t.Errorf("correct the map twins in releases.go: the history has %v, but it lists %v", found, twins)
 	}
 }
