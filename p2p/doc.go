@@ -18,7 +18,8 @@
 // work and the signatures. gossip.recordResult then chooses one of three results:
 //
 //   - A block that breaks such a rule is rejected. It is neither relayed nor stored, and its sender is penalized.
-//   - A block that cannot be judged yet, as when its parent is unknown, is ignored without a penalty.
+//   - A block that cannot be judged yet, as when its parent is unknown, is ignored without a penalty. So is
+//     one that the node has already or does not need.
 //   - Any other block is accepted. GossipSub relays it, and gossip.addLoop hands it to the ledger's AddBlocks.
 //
 // AddBlocks executes the transactions, and so checks the balances and nonces, before it stores the block. A
