@@ -66,8 +66,8 @@ func limitsTable(t *testing.T) string {
 	row("the mempool", "429, or cheaper transactions are evicted", "a quarter of the memory, from %d to %d MiB",
 		defaults.PoolBytes(1)>>20, defaults.PoolBytes(math.MaxInt64)>>20)
 	row("the waiting transactions of one key", "429 for the next nonce, and rule `nonce` for a later one",
-		"`max_block_bytes` divided by %d, from 64 to 4,096, which is %d by default",
-		chain.MinTransactionBytes, node.LANParams().MaxBlockBytes/chain.MinTransactionBytes)
+		"%d by default: `max_block_bytes` divided by %d, but at least 64 and at most 4,096",
+		node.LANParams().MaxBlockBytes/chain.MinTransactionBytes, chain.MinTransactionBytes)
 
 	heading("The size of a request to the node")
 	row("the URL and the headers together", "431, without the number", "%d KiB, with a tolerance of 4 KiB", maxHeaderBytes>>10)

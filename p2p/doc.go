@@ -19,12 +19,13 @@
 //
 //   - A block that breaks such a rule is rejected. It is neither relayed nor stored, and its sender is penalized.
 //   - A block that cannot be judged yet, as when its parent is unknown, is ignored without a penalty. So is
-//     one that the node has already or does not need.
+//     one that the node has already, or one on a side branch that is too old or too cheap (protocol §8).
 //   - Any other block is accepted. GossipSub relays it, and gossip.addLoop hands it to the ledger's AddBlocks.
 //
-// AddBlocks executes the transactions, and so checks the balances and nonces, before it stores the block. A
-// block that overspends is therefore relayed, but never enters the chain. Relaying first keeps the time for
-// executing and storing a block out of each hop.
+// AddBlocks executes the transactions, and so checks the balances and nonces, before it stores a block in the
+// best chain. A block on a side branch is stored at once, and is executed only if that branch takes the lead. A
+// block that overspends is therefore relayed, but never enters the best chain. Relaying first keeps the time
+// for executing and storing a block out of each hop.
 //
 // Package sync catches up with peers that have a better chain. Package reputation remembers how peers
 // behave, and bans them.

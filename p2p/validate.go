@@ -13,7 +13,7 @@ import (
 )
 
 // validate is the topic validator. GossipSub relays and delivers only the messages that it accepts. For a block, it checks
-// the rules that need no accounts. A block that overspends is therefore relayed, and the ledger drops it instead of storing it.
+// the rules that need no accounts. A block that overspends is therefore relayed, and the ledger keeps it out of the best chain.
 func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if from == g.n.host.ID() {
 		return g.acceptOwn(m)

@@ -166,8 +166,8 @@ func newExplain(c *cli) *cobra.Command {
 			case message == "":
 				return usagef("MESSAGE is missing; see lp2pnode explain --help")
 			case !ok:
-				return fmt.Errorf("lp2pnode help errors does not list %.200q: for a code of status or doctor, see lp2pnode help health, "+
-					"and for one of verify, see lp2pnode help verdicts", message)
+				return fmt.Errorf("the list of errors does not have %.200q (see lp2pnode help errors, or lp2pnode help health for the "+
+					"codes of status and doctor, or lp2pnode help verdicts for those of verify)", message)
 			}
 			return show(c, func(out *printer, _ any) {
 				out.row("message", found.Message)
