@@ -31,6 +31,11 @@ var viewHeaders = map[string]*huma.Param{
 	chainview.NonceHeader:      header(huma.TypeString, "nonce and next_nonce of the account in Lp2p-Account at that moment, separated by a space"),
 }
 
+// refusalHeaders is like chainHeaders for the state of a transaction.
+var refusalHeaders = map[string]*huma.Param{
+	chainview.RefusedHeader: header(huma.TypeString, `"yes" if the node knows that submitting the transaction again cannot succeed; absent otherwise`),
+}
+
 // problemHeaders is like chainHeaders for the errors of all operations.
 var problemHeaders = map[string]*huma.Param{
 	"Retry-After":      retryAfterHeader,
@@ -59,12 +64,13 @@ func exposedHeaders() []string {
 	names := []string{"ETag", "Link"} // the type cacheable declares them
 	names = slices.AppendSeq(names, maps.Keys(chainHeaders))
 	names = slices.AppendSeq(names, maps.Keys(viewHeaders))
+	names = slices.AppendSeq(names, maps.Keys(refusalHeaders))
 	names = slices.AppendSeq(names, maps.Keys(problemHeaders))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// declareHeaders adds to the description of all operations the headers that no handler sees or sets.
+// declareHeaders adds to the description of all operations the headers that are not fields of a handler's input or output.
 func (r *routes) declareHeaders() {
 	for _, path := range r.OpenAPI().Paths {
 		for _, o := range []*huma.Operation{path.Get, path.Post, path.Delete} {
@@ -77,6 +83,9 @@ func (r *routes) declareHeaders() {
 			}
 			if hasView(o) {
 				declareAll(o, accountParameter, viewHeaders)
+			}
+			if has(o, showsRefusal) {
+				declare(o.Responses["200"], refusalHeaders)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
@@ -115,6 +116,44 @@ func TestOurHeadersAreDeclaredAndExposed(t *testing.T) {
 	}
 	if seen == 0 {
 		t.Error("no response had a header of ours")
+	}
+}
+
+func TestRefusalOfATransactionIsDeclaredAndExposed(t *testing.T) {
+	const name = "Lp2p-Refused"
+	n := newConsortium(t)
+	url, _ := serveApp(t, n)
+	revoked := n.add(t, n.sign(writerKey, chain.Transaction{Nonce: 1, Data: "waits behind a gap"}))
+	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(revoked.From, 0)}))
+	n.mine(t, testAddress)
+	unknown := n.sign(northKey, chain.Transaction{Nonce: 2, Data: "was never submitted"})
+	for tx, want := range map[*chain.Transaction]string{revoked: "yes", unknown: ""} {
+		resp, body := call(t, http.MethodGet, url+submitPath+"/"+tx.ID().String(), fromApp, client.ConfirmHeader+": no")
+		if got := resp.Header.Get(name); resp.StatusCode != http.StatusOK || got != want {
+			t.Errorf("the transaction that %s: want %q, got %q with %s", tx.Data, want, got, body)
+		}
+		if exposed := resp.Header.Get("Access-Control-Expose-Headers"); !slices.Contains(strings.Split(exposed, ", "), name) {
+			t.Errorf("a page of an allowed origin can read only %s", exposed)
+		}
+	}
+
+	var document struct {
+		Paths map[string]map[string]struct {
+			Responses map[string]struct{ Headers map[string]any }
+		}
+	}
+	_, raw := call(t, http.MethodGet, url+"/openapi.json")
+	if err := json.Unmarshal(raw, &document); err != nil {
+		t.Fatal(err)
+	}
+	var declaring []string
+	for path, operations := range document.Paths {
+		if operations["get"].Responses["200"].Headers[name] != nil {
+			declaring = append(declaring, path)
+		}
+	}
+	if !slices.Equal(declaring, []string{submitPath + "/{id}"}) {
+		t.Errorf("the routes that declare %s are %q", name, declaring)
 	}
 }
 

@@ -23,6 +23,8 @@ const (
 	neededForExport
 	// showsView gives an answer the headers of a view, although it is independent of the chain.
 	showsView
+	// showsRefusal marks an operation whose handler may set chainview.RefusedHeader.
+	showsRefusal
 
 	// The other properties say how much memory is reserved before the handler of a GET runs.
 
