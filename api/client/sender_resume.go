@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sort"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -20,11 +19,11 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	if err != nil {
 		return nil, err
 	}
-	entries, err := s.readOutbox(ctx, rules)
+	stored, err := s.readOutbox(ctx, rules)
 	if err != nil {
 		return nil, err
 	}
-	txs := selectStored(entries, id)
+	txs := stored.selectByID(id)
 	if len(txs) == 0 && id != (chain.Hash{}) {
 		switch status, err := s.client.Transaction(ctx, id); {
 		case err != nil:
@@ -39,68 +38,55 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 			txs = append(txs, status.Transaction.Transaction)
 		}
 	}
+	if id == (chain.Hash{}) {
+		for i, tx := range txs {
+			if txs[i], err = s.currentVersion(ctx, stored, tx); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if err := rules.VerifyTransactions(txs); err != nil {
 		return nil, err
 	}
-	if err := s.checkDisplacement(ctx, entries, txs); err != nil {
+	if err := s.checkDisplacement(ctx, stored, txs); err != nil {
 		return nil, err
 	}
 	items := make([]*item, len(txs))
 	for i, tx := range txs {
+		it := &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, normal: tx.Data, resumed: true}
 		// Like Replace, the call is done if the original of a replacement wins.
-		isReplacement := slices.ContainsFunc(withNonce(entries, tx.Nonce), func(e outbox.Entry) bool { return replaces(tx, e.Transaction) })
-		items[i] = &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, normal: tx.Data, resumed: true, pinned: isReplacement}
+		it.pinned = stored.hasReplacement(tx) && stored.timesSent(tx) == 1
+		it.isAmbiguous = tx.To != "" && stored.timesSent(tx) > 1
+		items[i] = it
 	}
 	return s.await(ctx, opts, items)
 }
 
-// readOutbox returns the entries of the outbox by nonce and age.
-func (s *Sender) readOutbox(ctx context.Context, rules *chain.Rules) ([]outbox.Entry, error) {
-	box := outbox.New(s.boxDir(rules), rules)
-	if err := box.Lock(ctx, s.cfg.RetryFor); err != nil {
-		return nil, err
-	}
-	defer box.Unlock()
-	return box.Entries(), nil
-}
-
-// selectStored returns the transaction of the outbox with an id. For the zero id, it returns all records, except those whose
-// replacements are there too.
-func selectStored(entries []outbox.Entry, id chain.Hash) (txs []*chain.Transaction) {
-	for _, e := range entries {
-		isReplaced := func(other outbox.Entry) bool { return replaces(other.Transaction, e.Transaction) }
-		if id == e.ID() || id == (chain.Hash{}) && e.To == "" && !slices.ContainsFunc(withNonce(entries, e.Nonce), isReplaced) {
-			txs = append(txs, e.Transaction)
+// currentVersion returns the replacement of a record if the node has one, and otherwise the record itself.
+func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, original *chain.Transaction) (*chain.Transaction, error) {
+	for _, e := range slices.Backward(withNonce(stored.replacements, original.Nonce)) {
+		if !stored.areVersions(original, e.Transaction) {
+			continue
+		}
+		status, err := s.client.Transaction(unconfirmed(ctx), e.ID())
+		if err != nil {
+			return nil, err
+		}
+		if status.State == StatePending || status.State == StateIncluded {
+			return e.Transaction, nil
 		}
 	}
-	return txs
-}
-
-// withNonce returns those entries of the outbox that have one nonce.
-func withNonce(entries []outbox.Entry, nonce uint64) []outbox.Entry {
-	from := sort.Search(len(entries), func(i int) bool { return entries[i].Nonce >= nonce })
-	to := sort.Search(len(entries), func(i int) bool { return entries[i].Nonce > nonce })
-	return entries[from:to]
-}
-
-// hasSameContent reports whether two transactions of a key differ at most in their nonces and fees.
-func hasSameContent(a, b *chain.Transaction) bool {
-	return a.To == b.To && a.Amount == b.Amount && a.Data == b.Data
-}
-
-// replaces reports whether a transaction is another one of its nonce with a higher fee.
-func replaces(tx, original *chain.Transaction) bool {
-	return hasSameContent(tx, original) && tx.Fee > original.Fee
+	return original, nil
 }
 
 // checkDisplacement looks for pending transactions that the key has sent since with the nonces of some dropped ones, and with
 // lower fees. Nobody may be waiting for them any more, so they would be lost without a word. It refuses a payment that
 // would displace one, and warns of a record, which earlier releases resume in any case.
-func (s *Sender) checkDisplacement(ctx context.Context, entries []outbox.Entry, txs []*chain.Transaction) error {
+func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []*chain.Transaction) error {
 	for _, tx := range txs {
-		for _, rival := range withNonce(entries, tx.Nonce) {
+		for _, rival := range slices.Concat(withNonce(stored.originals, tx.Nonce), withNonce(stored.replacements, tx.Nonce)) {
 			// The result of one that is resumed too says what has become of it.
-			if hasSameContent(rival.Transaction, tx) || rival.Fee >= tx.Fee || slices.Contains(txs, rival.Transaction) {
+			if stored.areVersions(rival.Transaction, tx) || rival.Fee >= tx.Fee || slices.Contains(txs, rival.Transaction) {
 				continue
 			}
 			status, err := s.client.Transaction(ctx, rival.ID())
@@ -115,6 +101,7 @@ func (s *Sender) checkDisplacement(ctx context.Context, entries []outbox.Entry, 
 				return fmt.Errorf("%s, and this payment would displace it: repeat the command once that one is in a block", taken)
 			}
 			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: resume that one afterwards"})
+			break
 		}
 	}
 	return nil
@@ -126,18 +113,18 @@ func (s *Sender) keepReplacements(ctx context.Context, rules *chain.Rules, txs [
 	box := outbox.New(s.boxDir(rules), rules)
 	if box.Lock(ctx, lockWait) == nil {
 		defer box.Unlock()
-		_, _ = box.Add(txs)
+		_ = box.AddReplacements(txs)
 	}
 }
 
-// unsent is like selectStored, for the nonces from the node's next one on. The latest come first.
+// unsent is like selectByID, for the nonces from the node's next one on. The latest come first.
 func (s *Sender) unsent(ctx context.Context, rules *chain.Rules, id chain.Hash) ([]*chain.Transaction, error) {
 	account, err := s.client.Account(ctx, s.from)
 	if err != nil {
 		return nil, err
 	}
-	entries, err := s.readOutbox(ctx, rules)
-	txs := selectStored(entries, id)
+	stored, err := s.readOutbox(ctx, rules)
+	txs := stored.selectByID(id)
 	slices.Reverse(txs)
 	return slices.DeleteFunc(txs, func(tx *chain.Transaction) bool { return tx.Nonce < account.NextNonce }), err
 }

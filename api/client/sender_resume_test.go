@@ -30,8 +30,8 @@ func TestResumeLooksForAPendingTransactionThatItWouldDisplace(t *testing.T) {
 		}))
 		s, warned := &Sender{client: New(node.URL)}, false
 		s.client.OnWarning(func(Diagnosis) { warned = true })
-		entries := []outbox.Entry{{Transaction: &row.resumed}, {Transaction: &row.rival}}
-		err := s.checkDisplacement(t.Context(), entries, []*chain.Transaction{&row.resumed})
+		stored := storedTxs{originals: []outbox.Entry{{Transaction: &row.rival}}, replacements: []outbox.Entry{{Transaction: &row.resumed}}}
+		err := s.checkDisplacement(t.Context(), stored, []*chain.Transaction{&row.resumed})
 		if node.Close(); (err != nil) != row.isRefused || warned != row.warns {
 			t.Errorf("%s: got the error %v, and a warning: %v", name, err, warned)
 		}

@@ -46,12 +46,14 @@ func (p *program) useArchives() {
 	p.keepOutput("verify", "archives/line.json", genesis)
 }
 
-// useOutbox leaves a record that only the outbox has.
+// useOutbox leaves a record and its replacement, which only the outbox has.
 func (p *program) useOutbox() {
-	p.newKey("outbox/client")
-	p.run("genesis new outbox/genesis.json --chain-id outbox --interval 100ms --difficulty 16 --window 0")
+	owner := p.newKey("outbox/client")
+	p.run("genesis new outbox/genesis.json --chain-id outbox --interval 100ms --difficulty 16 --window 0 --allocate", owner+"=1000")
 	n := p.start("scratch/outbox", "--genesis outbox/genesis.json --mine=false")
 	p.write("outbox/id.txt", p.json("record", "--text unsent --wait=false --data-dir outbox/client --api", n.hostPort())["$.id"])
+	replaced := p.json("record", "--replace all --fee 2 --wait=false --data-dir outbox/client --api", n.hostPort())
+	p.write("outbox/replacement.txt", replaced["$[0].id"])
 	n.stop()
 	check(p.t, os.Rename(ownOutbox(p.dir), filepath.Join(p.dir, "outbox/left")))
 }
@@ -64,6 +66,14 @@ func ownOutbox(dir string) string {
 // resumeOutbox gives the record of useOutbox to a new node.
 func (p *program) resumeOutbox() {
 	check(p.t, os.Rename(filepath.Join(p.dir, "outbox/left"), ownOutbox(p.dir)))
+	if id, err := os.ReadFile(filepath.Join(p.dir, "outbox/replacement.txt")); err == nil { // Releases up to dc0ca6e keep none.
+		other := p.start("scratch/replacement", "--genesis outbox/genesis.json --mine=false")
+		got := p.json("record", "--resume", string(id), "--wait=false --data-dir outbox/client --api", other.hostPort())
+		if got["$.id"] != string(id) || got["$.state"] != "pending" {
+			p.t.Errorf("want the replacement %s submitted from the outbox, got %v", id, got)
+		}
+		other.stop()
+	}
 	n := p.start("scratch/outbox", "--genesis outbox/genesis.json --mine-empty --reach=false")
 	defer n.stop()
 	got := p.json("record", "--resume all --wait --data-dir outbox/client --api", n.hostPort())

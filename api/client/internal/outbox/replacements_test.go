@@ -1,0 +1,52 @@
+package outbox
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+func TestReplacementsAreNoEntriesAndLeaveWithTheirNonces(t *testing.T) {
+	rules, txs := signed(t)
+	dir := t.TempDir()
+	a, b := New(dir, rules), New(dir, rules)
+	err := errors.Join(a.Lock(t.Context(), 0), a.AddReplacements(txs), a.Remove(map[chain.Hash]bool{txs[2].ID(): true}), a.Prune(Mark{Nonce: 1}))
+	a.Unlock()
+	if err := errors.Join(err, b.Lock(t.Context(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	defer b.Unlock()
+	if got := b.Replacements(); len(got) != 1 || got[0].ID() != txs[1].ID() || len(b.Entries()) > 0 {
+		t.Errorf("want only a replacement with nonce 1, got %v and the entries %v", got, b.Entries())
+	}
+	if files, _ := filepath.Glob(filepath.Join(dir, "*.jsonl")); len(files) > 0 {
+		t.Errorf("earlier releases would read %q", files)
+	}
+	if err := b.Prune(Mark{Nonce: 2}); err != nil {
+		t.Fatal(err)
+	}
+	if files, _ := filepath.Glob(filepath.Join(dir, "*"+replacementsSuffix)); len(files) > 0 {
+		t.Errorf("all nonces are settled, but the outbox still has %q", files)
+	}
+}
+
+func TestReplacementsThatExceedOneFileCanBeRead(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	rules, txs := signed(t)
+	many := slices.Repeat(txs[:1], maxFileBytes/len(txs[0].Raw()))
+	dir := t.TempDir()
+	a, b := New(dir, rules), New(dir, rules)
+	err := errors.Join(a.Lock(t.Context(), 0), a.AddReplacements(many))
+	a.Unlock()
+	if err := errors.Join(err, b.Lock(t.Context(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	defer b.Unlock()
+	if got := len(b.Replacements()); got != len(many) {
+		t.Errorf("want %d replacements, got %d", len(many), got)
+	}
+}
