@@ -86,7 +86,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.StringVar(&s.certFile, "tls-cert", "", "Require TLS from other machines, using the PEM certificate chain in this `FILE`. The file is reloaded when it changes.")
 	flags.StringVar(&s.keyFile, "tls-key", "", "Read the TLS private key from this `FILE`, if it is not in the certificate file.")
 	flags.StringSliceVar(&s.hosts, "hosts", nil, "Accept requests for this host `NAME`, such as a proxy's. IP addresses and localhost are always accepted.")
-	flags.IntVar(&s.rate, "rate", 100, "Accept at most `N` requests per second. Use 0 for no limit.")
+	flags.IntVar(&s.rate, "rate", 100, "Accept at most `N` requests per second, not counting those at /v1/items. Use 0 for no limit.")
 	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Accept at most `N` requests per second at /v1/items. Use 0 for no limit. If you pass only --rate, its value is used here too.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Accept files of up to `N` MiB for hashing.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Respond with status 503 if the receipt is not ready within this `TIME`.")
