@@ -110,3 +110,36 @@ func TestResumeDoesNotTakeALaterEqualPaymentForItsOwn(t *testing.T) {
 		})
 	}
 }
+
+func TestResumedReplacementOfARecordDisplacesNoLaterTransaction(t *testing.T) {
+	for _, later := range []string{"tick", "tock"} {
+		cfg := client.SenderConfig{Dir: t.TempDir()}
+		s := newTestNode(t).sender(cfg)
+		lost := replace(t, s, send(t, s, noWait, "tick")[0].Transaction.ID(), 5)
+		ageOutbox(t, cfg.Dir)
+		n := newTestNode(t)
+		pending := send(t, n.sender(cfg), noWait, later)[0].Transaction.ID()
+		if _, err := n.sender(cfg).Resume(t.Context(), noWait, lost); err == nil || !n.Ledger().Pool().Has(pending) {
+			t.Errorf("the record %q was displaced, with the error %v", later, err)
+		}
+	}
+}
+
+func TestWaitForAReceiptDoesNotTakeALaterEqualPaymentForItsOwn(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	n, other := newTestNode(t), newTestNode(t)
+	pay := func(through *testNode) chain.Hash {
+		sent, err := through.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: chain.Address(n.ID()), Amount: 5})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sent[0].Transaction.ID()
+	}
+	lost := pay(newTestNode(t))
+	ageOutbox(t, cfg.Dir)
+	later := replace(t, other.sender(cfg), pay(other), 5)
+	opts := client.SendOptions{Receipt: true, Progress: func(client.SendProgress) { other.mine(2, n) }}
+	if sent, err := n.sender(cfg).Resume(t.Context(), opts, lost); err == nil || !strings.Contains(err.Error(), later.String()) {
+		t.Errorf("want an error that names the later payment, got %+v, %v", sent, err)
+	}
+}

@@ -80,8 +80,8 @@ func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, original 
 }
 
 // checkDisplacement looks for pending transactions that the key has sent since with the nonces of some dropped ones, and with
-// lower fees. Nobody may be waiting for them any more, so they would be lost without a word. It refuses a payment that
-// would displace one, and warns of a record, which earlier releases resume in any case.
+// lower fees. Nobody may be waiting for them any more, so they would be lost without a word. It refuses a payment or a
+// replacement that would displace one, and warns of an original record, which earlier releases resume in any case.
 func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []*chain.Transaction) error {
 	for _, tx := range txs {
 		for _, rival := range slices.Concat(withNonce(stored.originals, tx.Nonce), withNonce(stored.replacements, tx.Nonce)) {
@@ -97,8 +97,8 @@ func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []
 				continue
 			}
 			taken := fmt.Sprintf("the pending transaction %s has taken nonce %d", rival.ID(), tx.Nonce)
-			if tx.To != "" {
-				return fmt.Errorf("%s, and this payment would displace it: repeat the command once that one is in a block", taken)
+			if tx.To != "" || stored.hasReplacement(tx) {
+				return fmt.Errorf("%s, and this one would displace it: repeat the command once the pending one is in a block", taken)
 			}
 			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: resume that one afterwards"})
 			break

@@ -16,13 +16,15 @@ func TestResumeLooksForAPendingTransactionThatItWouldDisplace(t *testing.T) {
 	for name, row := range map[string]struct {
 		resumed, rival   chain.Transaction
 		state            TxState // of the rival
+		isReplacement    bool
 		isRefused, warns bool
 	}{
 		"a payment":           {resumed: chain.Transaction{To: shop, Amount: 3, Fee: 2}, state: StatePending, isRefused: true},
 		"a record":            {resumed: chain.Transaction{Data: "a", Fee: 2}, state: StatePending, warns: true},
+		"a replaced record":   {resumed: chain.Transaction{Data: "a", Fee: 2}, isReplacement: true, state: StatePending, isRefused: true},
 		"a dropped rival":     {resumed: chain.Transaction{To: shop, Amount: 3, Fee: 2}, state: StateExpired},
 		"a rival that stays":  {resumed: chain.Transaction{To: shop, Amount: 3}, state: StatePending},
-		"the original itself": {resumed: chain.Transaction{To: shop, Fee: 2}, rival: chain.Transaction{To: shop}, state: StatePending},
+		"the original itself": {resumed: chain.Transaction{To: shop, Fee: 2}, rival: chain.Transaction{To: shop}, isReplacement: true, state: StatePending},
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
@@ -30,7 +32,10 @@ func TestResumeLooksForAPendingTransactionThatItWouldDisplace(t *testing.T) {
 		}))
 		s, warned := &Sender{client: New(node.URL)}, false
 		s.client.OnWarning(func(Diagnosis) { warned = true })
-		stored := storedTxs{originals: []outbox.Entry{{Transaction: &row.rival}}, replacements: []outbox.Entry{{Transaction: &row.resumed}}}
+		stored := storedTxs{originals: []outbox.Entry{{Transaction: &row.rival}, {Transaction: &row.resumed}}}
+		if row.isReplacement {
+			stored = storedTxs{originals: stored.originals[:1], replacements: stored.originals[1:]}
+		}
 		err := s.checkDisplacement(t.Context(), stored, []*chain.Transaction{&row.resumed})
 		if node.Close(); (err != nil) != row.isRefused || warned != row.warns {
 			t.Errorf("%s: got the error %v, and a warning: %v", name, err, warned)

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -31,6 +32,20 @@ func TestReplacementsAreNoEntriesAndLeaveWithTheirNonces(t *testing.T) {
 	}
 	if files, _ := filepath.Glob(filepath.Join(dir, "*"+replacementsSuffix)); len(files) > 0 {
 		t.Errorf("all nonces are settled, but the outbox still has %q", files)
+	}
+}
+
+func TestDamagedReplacementsDoNotBlockTheKey(t *testing.T) {
+	rules, txs := signed(t)
+	dir := t.TempDir()
+	damaged := filepath.Join(dir, "0-damaged"+replacementsSuffix)
+	box := New(dir, rules)
+	if err := errors.Join(os.WriteFile(damaged, txs[0].Raw()[:100], 0o600), box.Lock(t.Context(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	defer box.Unlock()
+	if _, err := os.Stat(damaged); !errors.Is(err, os.ErrNotExist) || len(box.Replacements()) > 0 {
+		t.Errorf("want the file removed, got %v and %v", err, box.Replacements())
 	}
 }
 
