@@ -58,6 +58,23 @@ func TestResumeOfAllRecordsLeavesAPendingOriginalAlone(t *testing.T) {
 	n.want("a")
 }
 
+func TestResumeOfAllRecordsTakesNoReplacementForAnotherRecord(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	lost := send(t, newTestNode(t).sender(cfg), noWait, "a")[0].Transaction.ID()
+	ageOutbox(t, cfg.Dir)
+	n := newTestNode(t)
+	s := n.sender(cfg)
+	later := replace(t, s, send(t, s, noWait, "b")[0].Transaction.ID(), 5)
+	n.mine(7)
+	sent, err := n.sender(cfg).Resume(t.Context(), client.SendOptions{}, chain.Hash{})
+	if err == nil || len(sent) != 2 || sent[0].Err == nil || !strings.Contains(sent[0].Err.Error(), lost.String()) {
+		t.Fatalf("want the first record reported as lost, got %+v, %v", sent, err)
+	}
+	if sent[1].Transaction.ID() != later || sent[1].State != client.SendRecorded {
+		t.Errorf("want the replacement of the second one recorded, got %+v", sent[1])
+	}
+}
+
 func TestReplacementIsResumedByItsIDEvenIfItsOriginalHasWon(t *testing.T) {
 	n := newTestNode(t)
 	cfg := client.SenderConfig{Dir: t.TempDir()}

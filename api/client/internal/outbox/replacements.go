@@ -19,7 +19,7 @@ func (o *Outbox) AddReplacements(txs []*chain.Transaction) error {
 	size := 0
 	for i, tx := range txs {
 		size += len(tx.Raw()) + len("\n")
-		if size > maxFileBytes && i > 0 { // Lock would refuse such a file.
+		if size > maxFileBytes { // Lock would refuse such a file. One transaction always fits, because a block is smaller.
 			if err := o.AddReplacements(txs[:i]); err != nil {
 				return err
 			}

@@ -49,6 +49,19 @@ func TestDamagedReplacementsDoNotBlockTheKey(t *testing.T) {
 	}
 }
 
+func TestBatchStaysIfItsRemainderCannotBeWritten(t *testing.T) {
+	rules, txs := signed(t)
+	box := New(t.TempDir(), rules)
+	if err := errors.Join(box.Lock(t.Context(), 0), box.AddReplacements(txs)); err != nil {
+		t.Fatal(err)
+	}
+	defer box.Unlock()
+	box.dir = filepath.Join(box.dir, "missing")
+	if err := box.Remove(map[chain.Hash]bool{txs[0].ID(): true}); err == nil || len(box.Replacements()) != len(txs) {
+		t.Errorf("want an error and the whole batch, got %v and %v", err, box.Replacements())
+	}
+}
+
 func TestReplacementsThatExceedOneFileCanBeRead(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	rules, txs := signed(t)
