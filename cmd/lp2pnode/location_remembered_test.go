@@ -69,7 +69,7 @@ func (d *desk) runEveryCommand(check func(line, output string, hasStopped bool))
 	}
 	arguments := map[string]string{
 		"record": "--text tea", "validator recover": "--clock --out recovery", "key add": "clerk --ssh-agent clerk",
-		"checkpoint publish": "copy --once --origin north.example.org/union", "serve": "--token-file token",
+		"checkpoint publish": "copy --once --origin north.example.org/union", "serve": "--token-file token --address 127.0.0.1:0",
 		"doctor": "--mdns=false --listen /ip4/127.0.0.1/tcp/0",
 	}
 	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
