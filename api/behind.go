@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -108,7 +109,7 @@ func (l lag) mayPassSoon(n *node.Node) bool {
 	case "catching_up", "no_quorum", "awaits_trust":
 		return true
 	case "no_peers": // unless it knows nobody to connect to
-		return len(n.MissingPeers()) > 0 || len(n.Network().Peers()) > 0
+		return len(n.MissingPeers()) > 0 || len(slices.DeleteFunc(n.Network().Peers(), wiring.Of(n.Network()).IsReader)) > 0
 	}
 	return false
 }

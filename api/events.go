@@ -296,9 +296,7 @@ func (f *follower) peerEvents() (events []client.Message) {
 	known := slices.DeleteFunc(network.Peers(), wiring.Of(network).IsProbe)
 	now := make(map[peer.ID]peerSummary, len(known))
 	for _, p := range known {
-		info := peerInfo(p)
-		info.FoundBy = wiring.Of(network).FoundBy(p)
-		info.SeenByMDNS = wiring.Of(network).WasAnnounced(p.ID)
+		info := describePeer(network, p)
 		now[p.ID] = peerSummary{info.State, info.Since, info.Reason}
 		if f.peers[p.ID] != now[p.ID] {
 			events = append(events, newEvent(client.EventPeer, info))

@@ -21,7 +21,7 @@ func (c *Connector) isDistant(id peer.ID) bool {
 
 func (c *Connector) lacksDistantPeers() bool {
 	connected := 0
-	for _, id := range c.host.Network().Peers() {
+	for _, id := range c.onlyNodes(c.host.Network().Peers()) {
 		if c.isDistant(id) {
 			connected++
 		}

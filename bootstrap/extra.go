@@ -49,7 +49,7 @@ func (c *Connector) isInCrowd() bool {
 	if time.Now().Before(c.round.censusEnds) {
 		return true
 	}
-	present := len(c.host.Network().Peers())
+	present := len(c.onlyNodes(c.host.Network().Peers()))
 	for id, p := range c.book.peers {
 		if present >= enoughPeers {
 			break

@@ -72,6 +72,8 @@ type wires struct {
 	// GracePeriod returns how long the attempts to reach a peer may fail before the log warns. The id is "" if it is
 	// unknown. It must not block. If it is nil, the first failure is logged.
 	GracePeriod func(peer.ID) time.Duration
+	// LacksChain reports whether a connected peer is known to be a program without a chain. It must not block, and may be nil.
+	LacksChain func(peer.ID) bool
 }
 
 type wired = wiring.Wires[wires]

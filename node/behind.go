@@ -44,21 +44,21 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 // bootstrap entries nor other validators, and is the only validator, remembers no peer or has
 // Config.MineAlone. The code is remembered_unreachable if only remembered peers are missing, and otherwise
 // no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
-// of the validators.
+// of the validators. Programs without a chain do not count as peers here.
 func (n *Node) CutOff() (code, why string) {
 	if n.net == nil || n.hasEnded() { // A stopped directory has no network, and an ended ledger needs none.
 		return "", ""
 	}
-	validators, peers := n.ledger.Final().Validators, n.net.Handshaked()
+	validators, peers := n.ledger.Final().Validators, n.connectedNodes()
 	hasOtherValidators := len(validators) > 1 || len(validators) == 1 && validators[n.key.address] == 0
 	switch {
 	case len(peers) > 0 && hasOtherValidators && isStalledWith(n, validators, peers):
 		return "no_quorum", "its blocks do not become final, and it is connected to too few validators"
 	case len(peers) > 0:
 	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
-		return "no_peers", "it has no peers"
+		return "no_peers", n.noNodesText()
 	case len(validators) == 0 && n.connector.HasPeers() && !n.cfg.MineAlone:
-		return "remembered_unreachable", "it has no peers, but remembers some (check the network, or run lp2pnode peers forget all if they have left for good)"
+		return "remembered_unreachable", n.noNodesText() + ", but remembers some (check the network, or run lp2pnode peers forget all if they have left for good)"
 	}
 	return "", ""
 }

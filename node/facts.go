@@ -74,8 +74,10 @@ func (n *Node) isRunning() bool {
 
 func (n *Node) peerFacts() health.Peers {
 	a := n.admission
+	nodes := len(n.connectedNodes())
 	p := health.Peers{
-		Connected:     len(n.net.Handshaked()),
+		Connected:     nodes,
+		Readers:       max(len(n.net.Handshaked())-nodes, 0),
 		HasEntries:    n.connector.HasEntries(),
 		IgnoredList:   a.ignoredList.Load() && a.isOpen(),
 		AwaitsList:    a.members.Waiting(),
@@ -159,7 +161,7 @@ func (n *Node) finalityFacts() *health.Finality {
 		f.LateTip = n.finalizer.LateTip()
 	}
 	ahead := map[chain.Address]time.Duration{}
-	for _, id := range n.net.Handshaked() {
+	for _, id := range n.connectedNodes() {
 		ahead[n.addresses.of(id)] = 0 // until its clock is measured
 	}
 	for id, offset := range n.net.Clocks() {

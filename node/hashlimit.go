@@ -39,7 +39,7 @@ func (n *Node) reloadHashrate(s *settings) {
 
 func (n *Node) greatestPeerHeight() (height uint64) {
 	for _, p := range n.net.Peers() {
-		if p.Handshaked && p.DisconnectedAt.IsZero() {
+		if n.isNode(p) && p.DisconnectedAt.IsZero() {
 			height = max(height, p.Head.Tip.Height)
 		}
 	}

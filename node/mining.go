@@ -107,7 +107,7 @@ func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 		if n.policy != nil { // other nodes only monitor their clock
 			peersChanged, chainChanged = n.net.Changed(), n.ledger.Changed()
 		}
-		if !n.hadPeer.Load() && len(n.net.Handshaked()) > 0 {
+		if !n.hadPeer.Load() && wiring.Of(n.net).HasMetNetwork() {
 			n.hadPeer.Store(true)
 		}
 		clock.check()

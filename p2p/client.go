@@ -38,8 +38,12 @@ func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 	defer n.mu.Unlock()
 	var list []chainsync.Peer
 	certified := n.ledger.Certified()
+	own := n.ledger.Tip()
 	add := func(p *Peer, online bool) {
 		head := p.Head
+		if online && n.lacksChain(p.ID) && !head.Better(own.Head()) { // A reader cannot confirm that this node is up to date.
+			return
+		}
 		if head.Final.Height >= certified.Height { // what it claims beyond that is not proved
 			head.Final = certified
 		}

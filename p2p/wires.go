@@ -35,6 +35,14 @@ type wires struct {
 	FoundBy func(Peer) string
 	// IsProbe reports whether a connected peer of Peers will no longer be listed if it disconnects now.
 	IsProbe func(Peer) bool
+	// Nodes returns the peers of Handshaked that are not readers.
+	Nodes func() []peer.ID
+	// LacksChain reports whether a connected peer is known to be a program without a chain. It does not block.
+	LacksChain func(peer.ID) bool
+	// IsReader reports whether a peer of Peers has completed the handshake, and has no chain.
+	IsReader func(Peer) bool
+	// HasMetNetwork reports whether a peer of Handshaked is known to be a node, or was named by the user.
+	HasMetNetwork func() bool
 	// BlocksTopic returns the outcomes of the validator of the topic blocks.
 	BlocksTopic func() peerwiring.TopicCounts
 }

@@ -95,7 +95,7 @@ func (s *Status) Lag() string {
 		return fmt.Sprintf("the node is not synced: it has block %d of %d", s.Height, s.SyncTarget)
 	case !s.Synced:
 		return "the node is not synced"
-	case s.Peers == 0 && s.fails("peers"), s.CutOffCode == "no_peers" && s.expectsPeers():
+	case !s.hasNodes() && s.fails("peers"), s.CutOffCode == "no_peers" && s.expectsPeers():
 		return "the node has no peers"
 	}
 	return ""
@@ -108,6 +108,9 @@ func (s *Status) expectsPeers() bool {
 	isFirst := s.Final != nil && s.Final.Height == 0
 	return s.Miner != "" && !isFirst || slices.ContainsFunc(s.Warnings, func(c Check) bool { return c.Code == "remembered_unreachable" })
 }
+
+// hasNodes reports whether one of the node's peers has a chain.
+func (s *Status) hasNodes() bool { return s.Peers > s.Readers }
 
 // fails reports whether the check with a name fails.
 func (s *Status) fails(name string) bool {
@@ -131,7 +134,7 @@ func (c *Client) noBlocks(ctx context.Context, s *Status) string {
 		return ""
 	}
 	others := "it has no peers"
-	if s.Peers > 0 {
+	if s.hasNodes() {
 		params, err := c.Genesis(ctx)
 		if err != nil || s.tipAge() < max(stalledAfter, stalledIntervals*params.BlockInterval()) {
 			return ""
@@ -240,7 +243,7 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 
 // isIdle reports whether a chain by turns makes no blocks although the pool is not empty.
 func (c *Client) isIdle(ctx context.Context, s *Status) bool {
-	if s.Consensus == "pow" || s.Peers == 0 || s.Final == nil || s.Final.Height != s.Height {
+	if s.Consensus == "pow" || !s.hasNodes() || s.Final == nil || s.Final.Height != s.Height {
 		return false
 	}
 	params, err := c.Genesis(ctx)

@@ -30,7 +30,7 @@ func (v *Validators) QuorumAfter(b chain.Ballot, peers []Peer) (online, needed u
 func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, needed uint64) {
 	isOnline := map[chain.Address]bool{}
 	for _, p := range peers {
-		isOnline[chain.Address(p.ID)] = p.State == PeerConnected
+		isOnline[chain.Address(p.ID)] = p.State == PeerConnected && !p.Reader
 	}
 	var newest time.Time
 	for _, one := range v.Validators {

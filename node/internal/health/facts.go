@@ -37,7 +37,8 @@ type Facts struct {
 
 // Peers is what the node knows of its connections.
 type Peers struct {
-	Connected     int
+	Connected     int             // nodes
+	Readers       int             // further peers, which have no chain
 	HasEntries    bool            // the user has given bootstrap addresses
 	IgnoredList   bool            // a bootstrap peer counts this open node as a member of its group
 	AwaitsList    bool            // the node admits only members, and does not know them yet

@@ -7,7 +7,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
+// checkPeers mentions readers, because the status and the list of peers include them.
 func checkPeers(f *Facts) Check {
+	check := checkNodes(f)
+	if f.Peers.Readers > 0 {
+		check.Detail += " (programs without a chain do not count)"
+	}
+	return check
+}
+
+func checkNodes(f *Facts) Check {
 	p := &f.Peers
 	switch {
 	case p.IgnoredList:

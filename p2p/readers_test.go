@@ -1,0 +1,74 @@
+package p2p
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
+	refuseSync := func(h host.Host) { h.SetStreamHandler(syncProtocol, func(st network.Stream) { _ = st.Reset() }) }
+	omitIdentify := func(h host.Host) {
+		h.RemoveStreamHandler(identify.ID)
+		h.Network().SetStreamHandler(func(st network.Stream) { _ = h.Mux().Handle(st) })
+	}
+	for name, row := range map[string]struct {
+		agent        string
+		prepare      func(host.Host)
+		isConfigured bool
+		isNode       bool
+		endsWait     [2]bool // at once, and after a few seconds
+	}{
+		"a reader":                         {"", func(host.Host) {}, false, false, [2]bool{false, false}},
+		"a reader with a node's agent":     {"lp2pnode/1.0.0", func(host.Host) {}, false, false, [2]bool{false, false}},
+		"a reader that the user has named": {"reader", func(host.Host) {}, true, false, [2]bool{true, true}},
+		"an embedded node that is busy":    {"shop/2", refuseSync, false, true, [2]bool{true, true}},
+		"an ephemeral node":                {EphemeralAgent + "1", refuseSync, false, true, [2]bool{true, true}},
+		"a peer without identify":          {"other", omitIdentify, false, true, [2]bool{false, true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				rules := testRules(t, "readers")
+				a := start(t, newMemory(rules), nil, func(c *Config) { c.Configured = func(peer.ID) bool { return row.isConfigured } })
+				h, _ := hostWith(t, HostConfig{Key: newKey(), Agent: row.agent})
+				AnswerStatus(h, rules.Genesis().Hash, row.agent)
+				row.prepare(h)
+				time.Sleep(time.Second) // for libp2p to list the protocols
+				if err := h.Connect(t.Context(), a.info()); err != nil {
+					t.Fatal(err)
+				}
+				await(t, "the handshake", func() bool { return a.isHandshaked(h.ID()) })
+				atOnce := a.hasMetNetwork()
+				time.Sleep(handshakeTimeout)
+				if got := [2]bool{atOnce, a.hasMetNetwork()}; got != row.endsWait {
+					t.Errorf("want the miner's wait to end %v, got %v", row.endsWait, got)
+				}
+				_, hasClock := a.Clocks()[h.ID()]
+				for what, counts := range map[string]bool{
+					"the nodes":         slices.Contains(a.nodes(), h.ID()),
+					"the list":          !a.Peers()[0].isReader,
+					"the clocks":        hasClock,
+					"the peers of sync": len(a.client.Peers(func(chain.Head) bool { return true })) > 0,
+				} {
+					if counts != row.isNode {
+						t.Errorf("want it to count as a node among %s: %t", what, row.isNode)
+					}
+				}
+
+				_ = h.Close()
+				await(t, "it to leave", func() bool { return len(a.Handshaked()) == 0 })
+				time.Sleep(time.Hour) // libp2p forgets its protocols
+				if left := a.Peers()[0]; left.isReader == row.isNode {
+					t.Errorf("after it has left, it is listed as a reader: %t", left.isReader)
+				}
+			})
+		})
+	}
+}
