@@ -27,6 +27,9 @@
 // block that overspends is therefore relayed, but never enters the best chain. Relaying first keeps the time
 // for executing and storing a block out of each hop.
 //
+// A libp2p program that knows only the topics is a guest. It stays out of GossipSub's router, and gets the blocks of
+// the best chain from package guests.
+//
 // Package sync catches up with peers that have a better chain. Package reputation remembers how peers
 // behave, and bans them.
 package p2p

@@ -56,9 +56,9 @@ var lanPrefixes = []string{
 	"::1/128", "fc00::/7", "fe80::/10",
 }
 
-// newResourceManager returns libp2p's default limits, raised for maxPeers peers and for a
-// LAN whose nodes start all at once.
-func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, error) {
+// newResourceManager returns libp2p's default limits, raised for maxPeers peers, for the
+// guests, and for a LAN whose nodes start all at once.
+func newResourceManager(maxPeers, maxGuests int, metrics bool) (network.ResourceManager, error) {
 	limits := rcmgr.DefaultLimits
 	libp2p.SetDefaultServiceLimits(&limits)
 	for _, l := range []*rcmgr.BaseLimit{&limits.SystemBaseLimit, &limits.TransientBaseLimit} {
@@ -66,9 +66,12 @@ func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, er
 		l.ConnsOutbound = max(l.ConnsOutbound, 2*maxPeers)
 		l.Conns = max(l.Conns, 4*maxPeers)
 		l.FD = max(l.FD, 4*maxPeers)
+		l.ConnsInbound += maxGuests
+		l.Conns += maxGuests
+		l.FD += maxGuests
 	}
-	limitStreams(&limits, 2*maxPeers)
-	opts := addressLimits(maxPeers / 2)
+	limitStreams(&limits, 2*maxPeers+maxGuests)
+	opts := addressLimits(maxPeers/2 + maxGuests)
 	if metrics {
 		reporter, err := rcmgr.NewStatsTraceReporter()
 		if err != nil {
@@ -103,6 +106,11 @@ func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
 		}
 		limits.AddProtocolLimit(id, base(peers*perPeer), rcmgr.BaseLimitIncrease{})
 		limits.AddProtocolPeerLimit(id, base(perPeer), rcmgr.BaseLimitIncrease{})
+	}
+	// A peer has one stream of gossip each way. Its own limit stays libp2p's, in which the window of that stream can grow.
+	gossiping := rcmgr.BaseLimit{Streams: 16 * peers, StreamsInbound: 8 * peers, StreamsOutbound: 8 * peers, Memory: int64(16*peers) * window}
+	for _, id := range gossipProtocols {
+		limits.AddProtocolLimit(id, gossiping, limits.ProtocolLimitIncrease)
 	}
 	// A relay needs two streams for each connection. Others may fill a quarter of a node's inbound
 	// connections over relays, which have no limits per address.

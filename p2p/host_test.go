@@ -163,7 +163,7 @@ func TestEveryHostDialsEachTransport(t *testing.T) {
 
 func TestFiftyConnectionsFromOnePrivateAddressAreAllowed(t *testing.T) {
 	t.Parallel()
-	m, err := newResourceManager(defaultPeers, false)
+	m, err := newResourceManager(defaultPeers, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestFiftyNodesBehindOneAddressConnect(t *testing.T) {
 
 func TestStreamsPerPeerAreBounded(t *testing.T) {
 	t.Parallel()
-	m, err := newResourceManager(defaultPeers, false)
+	m, err := newResourceManager(defaultPeers, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +283,7 @@ func TestPrunedPeersAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer manager.Close()
-		wrapped := &pruner{BasicConnMgr: manager}
+		wrapped := newPruner(manager)
 		wrapped.onPrune.Store(a.host.ConnManager().(*pruner).onPrune.Load())
 		a.host.Network().Notify(wrapped.Notifee())
 		kept := start(t, newMemory(rules), nil)

@@ -19,9 +19,18 @@ func (n *Network) lacksChain(id peer.ID) bool {
 
 // isIdentified reports whether the peerstore has the result of libp2p's identify, which stores even an empty agent.
 func (n *Network) isIdentified(id peer.ID) bool {
-	_, err := n.host.Peerstore().Get(id, "AgentVersion")
+	_, err := n.host.Peerstore().Get(id, agentKey)
 	return err == nil
 }
+
+// identifiedAgent returns the agent that a peer has told libp2p, or "".
+func (n *Network) identifiedAgent(id peer.ID) string {
+	stored, _ := n.host.Peerstore().Get(id, agentKey)
+	agent, _ := stored.(string)
+	return agent
+}
+
+const agentKey = "AgentVersion" // in the peerstore
 
 // nodes returns the peers of Handshaked that are not readers.
 func (n *Network) nodes() []peer.ID { return slices.DeleteFunc(n.Handshaked(), n.lacksChain) }

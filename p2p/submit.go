@@ -18,22 +18,26 @@ func (n *Network) SubmitBlock(ctx context.Context, raw []byte) (*chain.Block, er
 	if err != nil {
 		return nil, err
 	}
-	known, err := n.ledger.Has(b.Hash) // CheckBlock refuses an old block for its depth, even if it is stored
-	if err != nil {
-		return b, err
-	}
-	if known {
-		return b, fmt.Errorf("block %s: %w", b.Hash, chain.ErrKnown)
-	}
-	if err := n.gossip.checkHeaderAfterParent(ctx, &b.Header); err != nil {
-		return b, err
-	}
-	src := chain.Source{Origin: chain.FromAPI}
-	if err := n.ledger.CheckBlock(src, b); err != nil {
-		return b, err
-	}
-	if err := n.gossip.addBlock(src, b); err != nil {
+	if err := n.gossip.checkAndStore(ctx, chain.Source{Origin: chain.FromAPI}, b); err != nil {
 		return b, err
 	}
 	return b, n.PublishBlock(context.WithoutCancel(ctx), b) // a stored block is published even if the caller has left
+}
+
+// checkAndStore validates a decoded block like one from gossip, and adds it to the ledger. It asks nobody for a missing parent.
+func (g *gossip) checkAndStore(ctx context.Context, src chain.Source, b *chain.Block) error {
+	known, err := g.n.ledger.Has(b.Hash) // CheckBlock refuses an old block for its depth, even if it is stored
+	if err != nil {
+		return err
+	}
+	if known {
+		return fmt.Errorf("block %s: %w", b.Hash, chain.ErrKnown)
+	}
+	if err := g.checkHeaderAfterParent(ctx, &b.Header); err != nil {
+		return err
+	}
+	if err := g.n.ledger.CheckBlock(src, b); err != nil {
+		return err
+	}
+	return g.addBlock(src, b)
 }

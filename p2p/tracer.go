@@ -55,6 +55,9 @@ func (t tracer) OnNewOutboundStream(id peer.ID, _ protocol.ID) {
 // OnClosedOutboundStream removes a peer that has disconnected from the mesh.
 func (t tracer) OnClosedOutboundStream(id peer.ID) {
 	t.g.streamClosed(id)
+	for name := range t.g.topics { // GossipSub protects the peers of a mesh from pruning, and does not undo that when they leave.
+		t.g.n.host.ConnManager().Unprotect(id, "pubsub:"+name)
+	}
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	delete(t.g.mesh, id)

@@ -43,8 +43,21 @@ type wires struct {
 	IsReader func(Peer) bool
 	// HasMetNetwork reports whether a peer of Handshaked is known to be a node, or was named by the user.
 	HasMetNetwork func() bool
+	// GuestLimit returns how many guests are admitted now, and the reason if that is none. A node replaces it before Run.
+	// It must not block.
+	GuestLimit func() (limit int, whyNone string)
+	// IsGuest reports whether a peer of Peers is a guest.
+	IsGuest func(Peer) bool
 	// BlocksTopic returns the outcomes of the validator of the topic blocks.
 	BlocksTopic func() peerwiring.TopicCounts
 }
 
 type wired = wiring.Wires[wires]
+
+// hostWires are the settings that only a node makes in a HostConfig.
+type hostWires struct {
+	// MaxGuests is by how many connections the limits are raised, so that guests take none from nodes.
+	MaxGuests int
+}
+
+type hostWired = wiring.Wires[hostWires]

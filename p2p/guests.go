@@ -1,0 +1,190 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
+
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/guests"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// A guest is a program that has dialled this node, refuses the status, and speaks GossipSub or FloodSub. It never
+// completes the handshake, so nothing takes it for a node. This file decides who is a guest, and package guests serves it.
+
+// guestInterval is the time between two requests for the status of a guest. Each refusal shows that the guest is still
+// there, and an answer makes it an ordinary peer.
+const guestInterval = 20 * time.Second
+
+func newGuests(n *Network) *guests.Service {
+	return guests.New(guests.Config{
+		NewStream: func(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+			return peerstream.Open(ctx, n.host, id, protocols...)
+		},
+		Ledger: n.ledger, Genesis: n.rules.Genesis().Hash, Logger: n.log,
+		MaxMessage: int(n.rules.Params.MaxBlockBytes) + gossipOverhead, Check: n.checkGuestMessage,
+	})
+}
+
+// isStranger reports whether a peer may turn out to be a guest. One that this node has dialled, or that the user has
+// named, is expected to be a node. The caller holds mu.
+func (r *remote) isStranger() bool {
+	return r.Direction == inbound && !r.Handshaked && !r.n.cfg.Configured(r.ID) && !supports(r.n.host, r.ID, statusProtocol)
+}
+
+// hostAsGuest is called with the result of each status exchange, and reports whether the peer is a guest from now on.
+// If the peer could be one, but is not admitted, refusal says why.
+func (r *remote) hostAsGuest(ctx context.Context, tasks *sync.WaitGroup, failure error) (isGuest bool, refusal string) {
+	if failure == nil {
+		return false, ""
+	}
+	n := r.n
+	n.mu.Lock()
+	wasGuest, isStranger, isRouted := r.guest != nil, r.isStranger(), r.isRouted
+	n.mu.Unlock()
+	if wasGuest && n.client.isHeldUp(r.ID, failure) { // The request waits behind a block, which has a timeout of its own.
+		return true, ""
+	}
+	if !isStranger || !errors.Is(failure, multistream.ErrNotSupported[protocol.ID]{}) {
+		return false, ""
+	}
+	limit, whyNone := wiring.Of(n).GuestLimit()
+	switch {
+	case limit == 0 && r.listsPubsub():
+		return false, whyNone
+	case limit == 0, isRouted:
+		return false, ""
+	case wasGuest:
+		r.closeSpareConnections()
+		return true, ""
+	}
+	guest, err := n.guests.Open(ctx, r.ID)
+	if err != nil {
+		return false, ""
+	}
+	if !r.admitGuest(guest, limit) {
+		guest.Discard()
+		return false, fmt.Sprintf("this node serves at most %d guests (--max-guests)", limit)
+	}
+	tasks.Go(func() {
+		if err := guest.Run(ctx); err != nil {
+			r.disconnect(reputation.ReasonNoAnswer, err.Error())
+		}
+	})
+	return true, ""
+}
+
+// refuseGuest disconnects a program that is not admitted as a guest.
+func (r *remote) refuseGuest(why string) {
+	r.n.mu.Lock()
+	addr := r.Addr
+	r.n.mu.Unlock()
+	r.n.guests.Log.Refused(r.ID, addr, why)
+	r.disconnect(reputation.ReasonNoAnswer, "it lacks "+string(statusProtocol)+", and "+why)
+}
+
+func (r *remote) listsPubsub() bool {
+	return slices.ContainsFunc(pubsub.GossipSubDefaultProtocols, func(id protocol.ID) bool { return supports(r.n.host, r.ID, id) })
+}
+
+// admitGuest reports whether the peer has got a place. If all are taken, it gets that of an idle guest, such as a
+// program that has found the node by chance and uses other topics.
+func (r *remote) admitGuest(guest *guests.Guest, limit int) bool {
+	n := r.n
+	var replaced *remote
+	defer func() {
+		if replaced != nil { // This runs after the unlock.
+			replaced.disconnect(reputation.ReasonPruned, "")
+		}
+	}()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.remotes[r.ID] != r || !r.isStranger() { // It has left, or sent a status meanwhile.
+		return false
+	}
+	if present := n.presentGuests(); len(present) >= limit {
+		i := slices.IndexFunc(present, func(other *remote) bool { return other.guest.IsIdle() })
+		if i < 0 {
+			return false
+		}
+		replaced = present[i]
+		replaced.Reason = reputation.ReasonPruned
+		replaced.Detail = "it was idle, and another guest needed its place"
+	}
+	agent := n.identifiedAgent(r.ID)
+	r.Agent = reputation.Printable(agent[:min(len(agent), maxAgent)])
+	n.departed = slices.DeleteFunc(n.departed, func(d Peer) bool { return d.ID == r.ID && !d.Handshaked }) // an earlier refusal
+	r.setGuest(guest)
+	n.guests.Log.Connected(r.ID, r.Addr, r.Agent)
+	return true
+}
+
+func (n *Network) isGuest(id peer.ID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.remotes[id]
+	return r != nil && r.guest != nil
+}
+
+// presentGuests returns the guests that are not about to be disconnected. The caller holds mu.
+func (n *Network) presentGuests() (present []*remote) {
+	for _, r := range n.remotes {
+		if r.guest != nil && r.Reason == "" {
+			present = append(present, r)
+		}
+	}
+	return present
+}
+
+// setGuest makes a peer a guest, or with nil ends that. The connection manager does not see a guest, because it would
+// prune nodes to make room for it. The caller holds mu.
+func (r *remote) setGuest(guest *guests.Guest) {
+	if r.guest == guest {
+		return
+	}
+	if r.guest != nil {
+		r.guest.Close()
+	}
+	r.guest = guest
+	if p, ours := r.n.host.ConnManager().(*pruner); ours {
+		p.setExempt(r.n.host.Network(), r.ID, guest != nil)
+	}
+	r.n.notifyLocked()
+}
+
+// noteProtocols acts on an identify that lists the status. Such a peer is no guest, so its streams need not wait any
+// longer, and one that has been a guest until now is asked for its status.
+func (n *Network) noteProtocols(e event.EvtPeerIdentificationCompleted) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.remotes[e.Peer]
+	switch {
+	case r == nil || r.Handshaked || !slices.Contains(e.Protocols, statusProtocol):
+	case r.guest != nil:
+		signal(r.refresh)
+	case !r.isRouted:
+		n.notifyLocked()
+	}
+}
+
+// closeSpareConnections leaves a guest only its newest connection, because the limits have room for one.
+func (r *remote) closeSpareConnections() {
+	r.n.mu.Lock()
+	spare := slices.Clone(r.conns[:max(len(r.conns)-1, 0)])
+	r.n.mu.Unlock()
+	for _, c := range spare {
+		_ = c.CloseWithError(network.ConnSupplanted) // The connection is gone even after an error.
+	}
+}

@@ -1,0 +1,185 @@
+package guests
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// requireBlocks checks what the guest has got since the last call.
+func (s *scene) requireBlocks(t *testing.T, want ...string) {
+	t.Helper()
+	time.Sleep(5 * time.Second)
+	s.locked(func() {
+		t.Helper()
+		if !slices.Equal(s.blocks, want) {
+			t.Errorf("want the blocks %v, got %v", want, s.blocks)
+		}
+		s.blocks = nil
+	})
+}
+
+func series(prefix string, count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprint(prefix, i+1))
+	}
+	return names
+}
+
+func TestGuestGetsTheBestChainInOrderThroughReorgs(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		s.subscribe(topicBlocks, true)
+		s.tree.grow("g", "a1")
+		s.requireBlocks(t, "a1")
+		s.tree.grow("a1", "a2", "a3", "a4")
+		s.requireBlocks(t, "a2", "a3", "a4")
+		s.tree.grow("a1", "b2", "b3", "b4", "b5")
+		s.requireBlocks(t, "b2", "b3", "b4", "b5")
+		s.tree.grow("g", "c1", "c2") // fewer blocks with more work
+		s.requireBlocks(t, "c1", "c2")
+
+		s.tree.mu.Lock()
+		delete(s.tree.headers, hashOf("c2"))
+		s.tree.mu.Unlock()
+		s.tree.grow("g", "d1", "d2", "d3") // The ledger has forgotten where the guest was.
+		s.requireBlocks(t, "d3")
+	})
+}
+
+func TestGuestThatIsOver256BlocksBehindGoesOnAtTheTip(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		s.subscribe(topicBlocks, true)
+		s.tree.grow("g", series("a", 256)...)
+		s.requireBlocks(t, series("a", 256)...)
+		s.tree.grow("a256", series("b", 257)...)
+		s.requireBlocks(t, "b257")
+		s.tree.grow("a256", series("c", 257)...) // It is that far behind after a reorg too.
+		s.requireBlocks(t, "c257")
+	})
+}
+
+func TestGuestGetsOnlyTheBlocksDuringItsSubscription(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		s.tree.grow("g", "a1") // The subscription is already on its way.
+		s.subscribe(topicBlocks, true)
+		s.requireBlocks(t, "a1")
+
+		s.subscribe(topicBlocks, false)
+		s.subscribe(topicTransactions, true)
+		s.subscribe("other", true)
+		s.tree.grow("a1", "a2")
+		s.requireBlocks(t)
+
+		s.subscribe(topicBlocks, true)
+		s.tree.grow("a2", series("b", 20)...)
+		s.reopen()
+		s.subscribe(topicBlocks, true) // A library repeats its subscriptions.
+		s.requireBlocks(t, series("b", 20)...)
+	})
+}
+
+func TestNodeJoinsTheMeshOfASubscriberOnce(t *testing.T) {
+	for proto, want := range map[protocol.ID]string{pubsub.GossipSubID_v10: "blocks transactions", pubsub.FloodSubID: ""} {
+		inScene(t, proto, func(t *testing.T, s *scene) {
+			s.subscribe(topicBlocks, true)
+			s.subscribe(topicTransactions, true)
+			s.tree.grow("g", "a1")
+			s.requireBlocks(t, "a1")
+			s.locked(func() {
+				if got := strings.Join(s.grafts, " "); got != want {
+					t.Errorf("%s: want GRAFT for %q, got %q", proto, want, got)
+				}
+			})
+		})
+	}
+}
+
+func TestGuestGetsABlockThatTheStoreHasRepaired(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		setDamaged := func(isDamaged bool) {
+			s.tree.mu.Lock()
+			defer s.tree.mu.Unlock()
+			s.tree.isDamaged = isDamaged
+		}
+		s.subscribe(topicBlocks, true)
+		setDamaged(true)
+		s.tree.grow("g", "a1")
+		s.requireBlocks(t)
+		setDamaged(false)
+		s.tree.grow("a1", "a2")
+		s.requireBlocks(t, "a1", "a2")
+	})
+}
+
+func TestGuestThatEndsTheStreamGetsAnotherUnlessItRefuses(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		s.subscribe(topicBlocks, true)
+		s.locked(func() { _ = s.from.Close() })
+		s.locked(func() { s.tree.grow("g", "a1") })
+		s.requireBlocks(t, "a1")
+
+		s.locked(func() {
+			s.refuses = true
+			_ = s.from.Close()
+		})
+		if err := <-s.ended; err == nil || !strings.Contains(err.Error(), "no longer accepts gossip") {
+			t.Errorf("want the guest to leave, got %v", err)
+		}
+	})
+}
+
+func TestGuestThatDoesNotReadLeavesAfterAMinute(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		s.subscribe(topicBlocks, true)
+		s.locked(func() { s.isFrozen = true })
+		began := time.Now()
+		s.tree.grow("g", "a1", "a2")
+		err := <-s.ended
+		if took := time.Since(began).Round(time.Second); !errors.Is(err, errTooSlow) || took != time.Minute {
+			t.Errorf("want the guest to leave after a minute, got %v after %s", err, took)
+		}
+		synctest.Wait()
+		if s.send(publishing(topicBlocks, "", "late")) {
+			t.Error("the node still reads the guest's stream")
+		}
+	})
+}
+
+func TestGuestIsIdleUnlessItReadsOrHasJustArrivedOrPublished(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		for _, step := range []struct {
+			what   string
+			do     func()
+			isIdle bool
+		}{
+			{"arriving", func() {}, false},
+			{"waiting", func() { time.Sleep(idleAfter) }, true},
+			{"publishing", func() { s.send(publishing(topicTransactions, "", "tx")) }, false},
+			{"waiting again", func() { time.Sleep(idleAfter) }, true},
+			{"subscribing", func() { s.subscribe(topicBlocks, true) }, false},
+		} {
+			step.do()
+			if s.IsIdle() != step.isIdle {
+				t.Errorf("after %s, want idle: %t", step.what, step.isIdle)
+			}
+		}
+	})
+}
+
+func TestOnlyABlockOfTheBestChainIsInIt(t *testing.T) {
+	l := newTree()
+	l.grow("g", "a1", "a2")
+	l.grow("g", "b1", "b2")
+	for name, want := range map[string]bool{"a1": false, "a2": false, "b1": true, "b2": true} {
+		if h := l.headers[hashOf(name)]; IsInBestChain(l, &h) != want {
+			t.Errorf("want %s in the best chain: %t", name, want)
+		}
+	}
+}
