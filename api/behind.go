@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // A denial is an answer that a transaction, a block or a position does not exist. Before the node sends
@@ -109,7 +110,9 @@ func (l lag) mayPassSoon(n *node.Node) bool {
 	case "catching_up", "no_quorum", "awaits_trust":
 		return true
 	case "no_peers": // unless it knows nobody to connect to
-		return len(n.MissingPeers()) > 0 || len(slices.DeleteFunc(n.Network().Peers(), wiring.Of(n.Network()).IsReader)) > 0
+		wires := wiring.Of(n.Network())
+		mayBeNode := func(p p2p.Peer) bool { return !wires.IsReader(p) && !wires.IsGuest(p) }
+		return len(n.MissingPeers()) > 0 || slices.ContainsFunc(n.Network().Peers(), mayBeNode)
 	}
 	return false
 }

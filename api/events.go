@@ -290,7 +290,7 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 	return events, nil
 }
 
-// peerEvents leaves out probes, because no event could say that one has vanished from the list.
+// peerEvents leaves out probes and guests, because no event could say that one has vanished from the list.
 func (f *follower) peerEvents() (events []client.Message) {
 	network := f.node.Network()
 	known := slices.DeleteFunc(network.Peers(), wiring.Of(network).IsProbe)

@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -56,6 +57,10 @@ type Config struct {
 	// ShareGenesis hands out the genesis file to new nodes, so that they need only this node's address. A node
 	// declines anyway if it admits only members, its API needs a token for reading, or its chain has organisations.
 	ShareGenesis bool
+
+	// MaxGuests is how many libp2p programs may read and publish blocks with their library's default settings, and
+	// 0 admits none. A node admits such guests only while it hands out its genesis file.
+	MaxGuests int
 
 	// JoinCommand returns the command that the node suggests if a peer at an address hands out another chain.
 	// If it is nil, the command is lp2pnode join with that address.
@@ -132,6 +137,7 @@ func DefaultConfig() Config {
 		MDNS:         true,
 		Reach:        true,
 		ShareGenesis: true,
+		MaxGuests:    defaults.Laptop.Guests,
 		Mine:         true,
 		MineEmpty:    true,
 		MinerThreads: 1,
@@ -199,6 +205,9 @@ func validate(cfg Config) (settings, error) {
 	}
 	if s.RecordRate != 0 && s.Params.Organisations == nil {
 		return s, fmt.Errorf("record-rate: chain %q has no organisations: remove the setting, and limit its growth with free-rate and min-fee", s.Params.ChainID)
+	}
+	if s.MaxGuests < 0 {
+		return s, fmt.Errorf("max-guests: want 0 or more, got %d", s.MaxGuests)
 	}
 	if most := ledger.MaxPace(&s.Params); s.Pace < 0 || s.Pace > most {
 		return s, fmt.Errorf("pace: want at most %s, which is five slots of chain %q, got %s: validators would take a longer wait for censorship", most, s.Params.ChainID, s.Pace)

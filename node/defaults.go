@@ -21,7 +21,7 @@ func ConfigFor(params chain.Params) Config {
 	return cfg
 }
 
-// SetProfile sets CacheSize, MaxPeers and SyncAhead for this machine, as `lp2pnode --profile` does.
+// SetProfile sets CacheSize, MaxPeers, MaxGuests and SyncAhead for this machine, as `lp2pnode --profile` does.
 // The name is pi, laptop or server. The limit of the Go heap is left to your program.
 func (c *Config) SetProfile(name string) error {
 	p, err := defaults.FindProfile(name)
@@ -35,4 +35,5 @@ func (c *Config) SetProfile(name string) error {
 func (c *Config) setSizes(p defaults.Profile) {
 	memory := defaults.Memory()
 	c.CacheSize, c.MaxPeers, c.SyncAhead = int64(p.Cache.Of(memory)<<20), int(p.Peers.Of(memory)), p.SyncAhead(memory)
+	c.MaxGuests = p.Guests
 }

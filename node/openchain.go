@@ -24,7 +24,7 @@ type admissionWired = wiring.Wires[admissionWires]
 func (a *Admission) shareGenesis(h host.Host) error {
 	wiring.Of(&a.admissionWired).SharesGenesis = func() bool { return slices.Contains(h.Mux().Protocols(), openchain.Protocol) }
 	cfg := &a.node.cfg
-	if !cfg.ShareGenesis || !a.isOpen() || !openchain.IsOpen(cfg.Params) {
+	if !a.mayShareGenesis() {
 		return nil
 	}
 	answer := openchain.Answer{Genesis: cfg.rules.Params}
@@ -34,7 +34,11 @@ func (a *Admission) shareGenesis(h host.Host) error {
 	return openchain.Serve(h, answer)
 }
 
-// WithholdGenesis keeps the node from handing out its genesis file, whatever Config.ShareGenesis says.
+func (a *Admission) mayShareGenesis() bool {
+	return a.node.cfg.ShareGenesis && a.isOpen() && openchain.IsOpen(a.node.cfg.Params)
+}
+
+// WithholdGenesis keeps the node from handing out its genesis file and from admitting guests, whatever Config.ShareGenesis says.
 // Package api calls it if reading needs a token.
 func (a *Admission) WithholdGenesis() { a.node.host.RemoveStreamHandler(openchain.Protocol) }
 

@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/libp2p/go-libp2p"
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -27,6 +31,31 @@ func TestPeersViewNamesTheInvalidBlockOfAPeerThatHasLeft(t *testing.T) {
 	b.save("peers-forger")
 	b.view("#/network")
 	b.awaitText("#topic", "broke the rule “hash”, and came from forger")
+}
+
+func TestPeersViewListsAGuestApartFromThePeers(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	n := cluster(t, params(), "lp2pnode/1.0 host")[0]
+	const agent = "<b>class</b>/1.0"
+	h, err := libp2p.New(libp2p.NoListenAddrs, libp2p.UserAgent(agent))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	if _, err := pubsub.NewGossipSub(t.Context(), h); err != nil {
+		t.Fatal(err)
+	}
+	info, err := peer.AddrInfoFromString(n.Addrs()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := h.Connect(t.Context(), *info); err != nil {
+		t.Fatal(err)
+	}
+	b.open(n.url + "/#/peers")
+	b.awaitText(`[aria-label="Guests"]`, agent)
+	b.awaitText("main", "0 peers connected")
+	b.save("peers-guest")
 }
 
 // checkMinerNames lets the peer "forger" mine a block whose text is the name of the page's node, and a stranger one whose

@@ -114,6 +114,9 @@ var sentences = map[string]struct {
 	"peer disconnected": {"", "peer disconnected\t$peer\tafter $after\t$why"},
 	"peer penalized":    {screen.Yellow, "peer penalized\t$peer\t$points of $of points\t$reason: $error"},
 
+	"guest connected":    {"", "guest connected\t$guest\t$agent"},
+	"guest disconnected": {"", "guest disconnected\t$guest\tafter $after\t$why"},
+
 	"looking for peers on the LAN": {"", "announced on the LAN by mDNS\ton $interfaces"}, // The miner says that it waits for the search.
 
 	"mDNS has no LAN, looking for peers on this machine only": {"", "mDNS has no LAN, looking for peers on this machine only\t$skipped"},

@@ -71,7 +71,7 @@ func printPeers(out *printer, peers []client.Peer) {
 		abridge("AGENT", "ADDRESS", "LATENCY", "SINCE", "HEIGHT")
 	for _, p := range peers {
 		height, latency := "-", "-"
-		if p.Agent != "" {
+		if p.Agent != "" && p.State != client.PeerGuest {
 			height = fmt.Sprint(p.Height)
 		}
 		if p.Latency > 0 {

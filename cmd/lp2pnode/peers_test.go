@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,5 +19,16 @@ func TestPeersNamesAnInvalidBlockOnce(t *testing.T) {
 		if got := peerReason(p); strings.Count(got, "bad block") != 1 || !strings.Contains(got, "rule hash") {
 			t.Errorf("with the reason %q, want the block and its rule once, got %q", p.Reason, got)
 		}
+	}
+}
+
+func TestPeersShowsAGuestWithoutAHeight(t *testing.T) {
+	var printed strings.Builder
+	if err := printTo(&printed, printPeers, []client.Peer{{ID: "visitor", State: client.PeerGuest, Agent: "py-libp2p/0.7.0"}}); err != nil {
+		t.Fatal(err)
+	}
+	cells := strings.Fields(printed.String())
+	if !slices.Contains(cells, "guest") || !slices.Contains(cells, "py-libp2p/0.7.0") || slices.Contains(cells, "0") {
+		t.Errorf("want the state and the agent, but no height, got:\n%s", &printed)
 	}
 }

@@ -121,6 +121,7 @@ func (o *options) settings() []setting {
 		{"cache-mib", "MIB", "0", "Cache this many MiB of data read from disk. The node uses at least 12, because new data takes 8 of them. With 0, the profile decides.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
 		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Stop writing when free disk space falls below this many MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
 		{"max-peers", "N", "0", "Close the least useful connections when there are more than this number, which is at least 48. With 0, the profile decides.", integer(defaults.MinPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
+		{"max-guests", "N", strconv.Itoa(defaults.Laptop.Guests), "Let this many libp2p programs read and publish blocks with their library's default settings. Use 0 for none. Without this setting, the profile decides. A node has such guests only if it hands out its genesis file.", integer(0, 10_000, func(count uint64) { n.MaxGuests = int(count) })},
 		{"debug", "", "false", "Serve Go profiles under /debug/pprof/ to requests that carry the API token.", boolean(&o.debug)},
 		{"log-level", "LEVEL", "info", "Log messages at this level and above: debug, info, warn or error.", oneOf(func(s string) { _ = o.logLevel.UnmarshalText([]byte(s)) }, "debug", "info", "warn", "error")},
 		{"log-format", "FORMAT", "auto", "Write the log in this format: human, text or json. With auto, the node uses human on a terminal and text elsewhere.", oneOf(func(s string) { o.logFormat = s }, "auto", "human", "text", "json")},
@@ -356,6 +357,9 @@ func (o *options) setProfile(name string) error {
 		if v := o.values[setting]; v.text == "0" {
 			o.values[setting] = value{fmt.Sprint(size.Of(o.memory)), v.source, where}
 		}
+	}
+	if !o.given("max-guests") && p.Guests != defaults.Laptop.Guests {
+		o.values["max-guests"] = value{strconv.Itoa(p.Guests), fromDefault, "profile " + name}
 	}
 	o.heap, o.node.SyncAhead = p.Heap(o.memory), p.SyncAhead(o.memory)
 	return err

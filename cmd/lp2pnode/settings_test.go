@@ -47,7 +47,7 @@ func samples(t *testing.T) map[string]string {
 		"data-dir": "/somewhere", "ephemeral": "true", "genesis": genesis, "name": "desk-7", "mdns": "false", "reach": "false", "share-genesis": "false", "members-only": "true", "mine": "false",
 		"mine-empty": "false", "mine-heartbeat": "true", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
-		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
+		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "max-guests": "3", "debug": "true", "log-level": "debug", "log-format": "json",
 		"predecessor":    genesis,
 		"node-key-agent": "validator@ledger",
 		"cors-origins":   "https://app.example.org",
@@ -104,7 +104,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 		"mdns": !n.MDNS, "reach": !n.Reach, "share-genesis": !n.ShareGenesis, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
-		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,
+		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50, "max-guests": n.MaxGuests == 3,
 		"record-rate": n.RecordRate == 11, "blocks-per-slot": n.BlocksPerSlot == 12, "pace": n.Pace == time.Second, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
 		"cors-origins": len(o.access.origins) == 1, "node-key-agent": n.NodeSigner != nil, "debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
 	} {
@@ -304,11 +304,25 @@ func settingsReference() string {
 		if p.MaxHeap < math.MaxInt64 {
 			heap = fmt.Sprintf("%d MiB, or half of the memory if that is less", p.MaxHeap/mib)
 		}
-		fmt.Fprintf(&sizes, "| `%s` | %s | 1 per %d MiB, from %d to %d | 1 per %d MiB, from %d to %d | %s |\n", p.Name, p.Meaning,
-			p.Cache.Part/mib, p.Cache.Min, p.Cache.Max, p.Peers.Part/mib, p.Peers.Min, p.Peers.Max, heap)
+		fmt.Fprintf(&sizes, "| `%s` | %s | 1 per %d MiB, from %d to %d | 1 per %d MiB, from %d to %d | %d | %s |\n", p.Name, p.Meaning,
+			p.Cache.Part/mib, p.Cache.Min, p.Cache.Max, p.Peers.Part/mib, p.Peers.Min, p.Peers.Max, p.Guests, heap)
 	}
 	return "\n## Settings\n\n| flag | default | reloads | meaning |\n|---|---|---|---|\n" + table.String() +
-		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | heap |\n|---|---|---|---|---|\n" + sizes.String()
+		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | `max-guests` | heap |\n|---|---|---|---|---|---|\n" + sizes.String()
+}
+
+func TestProfileDecidesTheGuestsUnlessTheyAreGiven(t *testing.T) {
+	for flags, want := range map[string]int{
+		"": 32, "--profile=server": 32, "--profile=pi": 8, "--profile=pi --max-guests=32": 32, "--max-guests=0 --profile=pi": 0,
+	} {
+		o, err := parse(t, []string{"HOME=/home/a"}, strings.Fields(flags)...).options()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o.node.MaxGuests != want || o.values["max-guests"].text != fmt.Sprint(want) {
+			t.Errorf("%q: want %d guests, got %d, shown as %s", flags, want, o.node.MaxGuests, o.values["max-guests"].text)
+		}
+	}
 }
 
 // TestAllSettingsInAFileAreValid loads a file that has each setting with its default, as the

@@ -38,16 +38,17 @@ type Profile struct {
 	Cache   Share // MiB
 	Peers   Share // connections
 	MaxHeap int64 // bytes
+	Guests  int
 }
 
 // Laptop is the default profile.
-var Laptop = Profile{"laptop", "a machine that does other work too", Share{128 * mib, 12, 64}, Share{16 * mib, 64, 128}, 144 * mib}
+var Laptop = Profile{"laptop", "a machine that does other work too", Share{128 * mib, 12, 64}, Share{16 * mib, 64, 128}, 144 * mib, 32}
 
 // Profiles lists all profiles, the smallest first.
 var Profiles = []Profile{
-	{"pi", "a small board or container", Share{128 * mib, 12, 32}, Share{16 * mib, MinPeers, 64}, 144 * mib},
+	{"pi", "a small board or container", Share{128 * mib, 12, 32}, Share{16 * mib, MinPeers, 64}, 144 * mib, 8},
 	Laptop,
-	{"server", "a machine for the node alone", Share{8 * mib, 64, 4096}, Share{16 * mib, 128, 1024}, math.MaxInt64},
+	{"server", "a machine for the node alone", Share{8 * mib, 64, 4096}, Share{16 * mib, 128, 1024}, math.MaxInt64, 32},
 }
 
 // FindProfile returns the profile of a name. With an error, it returns the smallest.

@@ -109,7 +109,8 @@ export async function show(app, main, _args, signal) {
     all.sort((a, b) => nodeName(a.agent).localeCompare(nodeName(b.agent), "en", { numeric: true }));
     const missing = traits.ended ? [] : discovery.missing;
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
-    const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
+    const guests = all.filter((p) => p.state === "guest");
+    const others = all.filter((p) => !connected.includes(p) && !guests.includes(p));
     update(body, validators !== null && validatorSection(validators),
       section(plural(connected.length, "peer") + " connected",
         "Latency is the time of a request and its response. Height is from the peer’s last status. "
@@ -120,6 +121,9 @@ export async function show(app, main, _args, signal) {
             "No peer is connected.",
             traits.ended ? " A ledger that has ended needs none." : isOpen && discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
           : connectedTable(connected, expected)),
+      guests.length > 0 && section(plural(guests.length, "guest"),
+        "Guests are libp2p programs that read or publish blocks without being nodes. They do not count as peers.",
+        guestTable(guests)),
       section("Absent peers", "Peers that disconnected, were refused or cannot be reached. Open a reason to see its details.",
         others.length + missing.length === 0 ? h("p", { class: "quiet" }, "None.") : absentTable(others, missing)),
       interfaceSection(discovery),
@@ -183,6 +187,20 @@ function connectedTable(connected, expected) {
       heightCell(p.height, expected),
       p.latency_ms === undefined ? "" : duration(p.latency_ms),
       `${TRANSPORTS[p.transport || "other"] || p.transport}, ${p.direction === "inbound" ? "inbound" : "outbound"}`,
+      ago(Date.parse(p.since)),
+    ]));
+}
+
+/**
+ * Lists the guests, which have no status, and therefore neither a name nor a height.
+ * @param {Peer[]} guests
+ */
+function guestTable(guests) {
+  return table("Guests", ["Guest", "Address", "Software", "Since"],
+    guests.map((p) => [
+      h("code", { title: p.id }, short(p.id)),
+      h("code", { class: "note" }, p.address || ""),
+      h("span", { class: "note" }, p.agent || ""),
       ago(Date.parse(p.since)),
     ]));
 }

@@ -1,0 +1,15 @@
+package node
+
+import "github.com/lp2pnode/lp2pnode/internal/wiring"
+
+// guestLimit returns how many guests the node admits now, and the reason if that is none. A guest reads the blocks, and
+// checks no rule of ours, so only a node that hands out its genesis file to everybody has guests.
+func (n *Node) guestLimit() (limit int, whyNone string) {
+	switch {
+	case n.cfg.MaxGuests == 0:
+		return 0, "this node admits no guests (--max-guests is 0)"
+	case !wiring.Of(n.admission).SharesGenesis():
+		return 0, "this node admits no guests, because it does not hand out its genesis file"
+	}
+	return n.cfg.MaxGuests, ""
+}

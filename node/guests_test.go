@@ -1,0 +1,97 @@
+package node_test
+
+import (
+	"crypto/rand"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
+
+// dialAsGuest connects a program that subscribes to the blocks with the defaults of GossipSub.
+func dialAsGuest(t *testing.T, n simulated) {
+	t.Helper()
+	key, _, _ := crypto.GenerateEd25519Key(rand.Reader) // never fails
+	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Options: addMachine(t, n.lan).HostOptions()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = h.Close() })
+	gossip, err := pubsub.NewGossipSub(t.Context(), h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic, err := gossip.Join("blocks")
+	if err == nil {
+		_, err = topic.Subscribe()
+	}
+	info, badAddress := peer.AddrInfoFromString(n.Addrs()[0])
+	if err != nil || badAddress != nil {
+		t.Fatal(err, badAddress)
+	}
+	_ = h.Connect(t.Context(), *info) // A permissioned network refuses the connection.
+	time.Sleep(5 * time.Second)
+}
+
+func TestNodeAdmitsGuestsOnlyWhileItHandsOutItsGenesis(t *testing.T) {
+	for name, row := range map[string]struct {
+		change    func(*node.Config)
+		withholds bool
+		guests    float64
+	}{
+		"the defaults":        {func(*node.Config) {}, false, 2},
+		"one place":           {func(c *node.Config) { c.MaxGuests = 1 }, false, 1},
+		"no place":            {func(c *node.Config) { c.MaxGuests = 0 }, false, 0},
+		"no sharing":          {func(c *node.Config) { c.ShareGenesis = false }, false, 0},
+		"members":             {func(c *node.Config) { c.MembersOnly = true }, false, 0},
+		"own rules":           {func(c *node.Config) { c.CheckHeader = func(chain.Header) error { return nil } }, false, 0},
+		"a token for reading": {func(*node.Config) {}, true, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { time.Sleep(time.Hour) }) // until the last timeouts of libp2p have ended
+				cfg := minerConfig()
+				cfg.Mine = false
+				row.change(&cfg)
+				n := simulate(t, cfg)
+				if row.withholds {
+					n.Admission().WithholdGenesis()
+				}
+				dialAsGuest(t, n)
+				dialAsGuest(t, n)
+				if got := value(t, n.Node.Node, "lp2pnode_guests"); got != row.guests || n.State().Peers != 0 {
+					t.Errorf("want %g guests and no peer, got %g and %d", row.guests, got, n.State().Peers)
+				}
+			})
+		})
+	}
+}
+
+func TestGuestIsNoSignOfTheNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Hour) })
+		cfg := minerConfig()
+		cfg.Bootstrap = []string{"/ip4/127.0.0.1/tcp/1"}
+		n := simulate(t, cfg)
+		dialAsGuest(t, n)
+		code, _ := n.CutOff()
+		if value(t, n.Node.Node, "lp2pnode_guests") != 1 || code != "no_peers" || node.Healthy(n.Checks()) || n.State().Height != 0 {
+			t.Errorf("want a node with a guest that is cut off, not ready and not mining, got %q, %+v and %+v", code, n.Checks(), n.State())
+		}
+	})
+}
+
+func TestNegativeNumberOfGuestsIsRefused(t *testing.T) {
+	cfg := minerConfig()
+	cfg.MaxGuests = -1
+	if n, err := node.Open(cfg); err == nil {
+		t.Error("the node opens", n.Close())
+	}
+}
