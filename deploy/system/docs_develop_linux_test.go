@@ -37,7 +37,7 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	}
 	programs := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", programs,
-		"../../examples", "../../examples/client", "../../examples/embedded", "../../examples/subscribe")
+		"../../examples", "../../examples/client", "../../examples/embedded", "../../examples/guest", "../../examples/subscribe")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -130,7 +130,7 @@ func foundOnDefaultPorts(t *testing.T) *reader {
 // The page says that these commands are for only one kind of chain.
 var (
 	onlyOnLedger     = regexp.MustCompile(`token add|export LP2P_TOKEN|writer add|member add|final=true|--api off`)
-	onlyOnMinedChain = regexp.MustCompile(`/v1/genesis|/ID/receipt$|verify receipt.json$`)
+	onlyOnMinedChain = regexp.MustCompile(`/v1/genesis|/ID/receipt$|verify receipt.json$|examples/guest`)
 )
 
 // programmer follows docs/develop.md and docs/http-api.md.
@@ -259,7 +259,7 @@ func (p *programmer) followPage() {
 			p.expect(line, `"result":"VALID"`)
 		case has("examples/read."):
 			p.requireReadsBack(strings.Join(strings.Fields(line)[:3], " "))
-		case has("subscribe "):
+		case has("subscribe "), has("guest "):
 			p.requireGossip(strings.Replace(line, "12D3KooW…", p.status("").PeerID, 1))
 		default:
 			p.output(line)

@@ -16,8 +16,16 @@ import (
 func TestPrintsSmallAndLargeBlocksWhole(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "subscribe.exe")
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "../../examples/subscribe")
+	for _, example := range []string{"subscribe", "guest"} {
+		t.Run(example, func(t *testing.T) { requireBlocksFrom(t, example) })
+	}
+}
+
+// requireBlocksFrom runs an example that prints the blocks of the topic.
+func requireBlocksFrom(t *testing.T, example string) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), example+".exe")
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "../../examples/"+example)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
