@@ -177,12 +177,13 @@ func TestWriterThatHasWaitedChecksTheChainOfItsNode(t *testing.T) {
 		isNamed bool   // The user gives the address.
 		refusal string // or "" if the writer sends its record
 	}{
-		"a follower":       {line: follower, own: chainNamed("union"), refusal: "belongs to the chain with genesis"},
-		"a gateway":        {line: "serve --address 127.0.0.1:0 --token-file @token", own: chainNamed("union"), refusal: "keeps another chain, other"},
-		"the same chain":   {line: follower, own: other},
-		"a single record":  {line: single, own: chainNamed("union"), refusal: "keeps another chain, other"},
-		"the trial":        {line: single, own: node.LANParams()},
-		"a chosen address": {line: single, own: chainNamed("union"), isNamed: true},
+		"a follower":                        {line: follower, own: chainNamed("union"), refusal: "belongs to the chain with genesis"},
+		"a gateway":                         {line: "serve --address 127.0.0.1:0 --token-file @token", own: chainNamed("union"), refusal: "keeps another chain, other"},
+		"the same chain":                    {line: follower, own: other},
+		"a single record":                   {line: single, own: chainNamed("union"), refusal: "keeps another chain, other"},
+		"a single record on the same chain": {line: single, own: other},
+		"the trial":                         {line: single, own: node.LANParams()},
+		"a chosen address":                  {line: single, own: chainNamed("union"), isNamed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if row.line == follower && row.refusal == "" { // When it stops, it waits ten seconds for its receipt.
