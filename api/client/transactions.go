@@ -71,7 +71,7 @@ type TxStatus struct {
 	Pending     *TxPending  `json:"pending,omitempty" doc:"set if it is pending"`
 	Included    *TxIncluded `json:"included,omitempty" doc:"set if it is included"`
 	ReplacedBy  chain.Hash  `json:"replaced_by,omitzero" doc:"id of the transaction that replaced it, if known"`
-	Detail      string      `json:"detail,omitempty" doc:"why it was replaced, has expired or is stranded, and what to do"`
+	Detail      string      `json:"detail,omitempty" doc:"why it was replaced or has expired; if it is stranded, why, and what frees it"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if it is pending or included"`
 
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`

@@ -195,18 +195,18 @@ func TestSubjectContinuesAcrossKeysButNotByAThief(t *testing.T) {
 	require(store.RecordQuery{Organisation: "north"}, "north current, north stolen, north stolen")
 }
 
-func TestRecordThatLeftThePoolIsNotBlamedOnItsFee(t *testing.T) {
+func TestDetailOfARecordThatLeftThePoolGivesOnlyTheReason(t *testing.T) {
 	for why, lose := range map[string]func(*world){
-		"the mempool was full": func(w *world) { w.mustSubmit(w.records("south", 0, 10, 0)...) },
-		"it waited too long":   func(w *world) { w.ledger.Pool().Expire(w.now.Add(4 * time.Hour)) },
+		"the mempool was full":           func(w *world) { w.mustSubmit(w.records("south", 0, 10, 0)...) },
+		"it waited too long for a block": func(w *world) { w.ledger.Pool().Expire(w.now.Add(4 * time.Hour)) },
 	} {
 		w := newConsortium(t)
 		w.reopen(mempool.Config{MaxBytes: 64 << 10})
 		records := w.flood(fromAPI, "north", 0)
 		lose(w)
 		s, err := w.ledger.Transactions().Status(records[len(records)-1].ID())
-		if err != nil || !strings.HasPrefix(s.Detail, why) || strings.Contains(s.Detail, "fee") {
-			t.Errorf("got %q and %v, want %q and no word of a fee", s.Detail, err, why)
+		if err != nil || s.Detail != why {
+			t.Errorf("got %q and %v, want only %q", s.Detail, err, why)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type TxStatus struct {
 	Confirmations uint64         // included: blocks from its own to the tip, both counted
 
 	By     chain.Hash // replaced: the other transaction, if it is known
-	Detail string     // replaced or expired: why, and what to do
+	Detail string     // replaced or expired: why
 }
 
 // Status returns the state of a transaction. It is not an error if it is unknown. Unless
@@ -76,23 +76,18 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 	return TxStatus{State: TxExpired, Detail: explainRemoval(removal, p.ledger.rules.Params)}, nil
 }
 
-// explainRemoval says why a transaction has left the pool, and what holds for every client then. Another node or an outbox may
-// still have the transaction, so only the same nonce excludes a second copy. It advises nothing if a rule refuses the transaction.
+// explainRemoval says why a transaction has left the pool. It gives no advice, because the safe next step depends on the
+// transaction's nonce, which the pool has forgotten.
 func explainRemoval(removal mempool.Removal, params chain.Params) string {
-	const retry = "it may still reach the chain, so a program makes no new transaction, but submits the same bytes again"
-	orFee := ", or signs the same nonce with a higher fee"
-	if params.Organisations != nil { // No fee helps there.
-		orFee = ""
-	}
 	switch {
 	case removal.Reason == mempool.RemovedExpired:
-		return "it waited too long for a block; " + retry + orFee
+		return "it waited too long for a block"
 	case removal.Reason == mempool.RemovedEvicted:
-		return "the mempool was full; " + retry + orFee
+		return "the mempool was full"
 	case removal.Reason == mempool.RemovedRevoked:
 		return "its key may no longer write: " + removal.Why
 	case removal.Why == "":
-		return "its sender's balance no longer pays for it; " + retry + " when the balance does"
+		return "its sender's balance no longer pays for it"
 	case len(params.Validators) == 0: // Only such a chain has a program's rules, and only the others have governance transactions.
 		return "a rule of this chain's program refuses it, so no block can include it: " + removal.Why
 	}
