@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // pendingOf returns an account's transactions among the first 1,000 of the pool, by nonce.
@@ -43,6 +45,9 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 		return nil, err
 	}
 	if err := rules.VerifyTransactions(txs); err != nil { // or the node could choose what the key signs
+		return nil, err
+	}
+	if err := sendhook.Confirm(ctx, txs); err != nil {
 		return nil, err
 	}
 	items := make([]*item, len(txs))
@@ -84,16 +89,17 @@ func (s *Sender) replaceable(ctx context.Context, rules *chain.Rules, id chain.H
 	if len(unsent) > 0 {
 		return unsent[:1], nil
 	}
+	ctx, isRefused := chainview.WatchRefusal(ctx)
 	switch status, err := s.client.Transaction(ctx, id); {
 	case err != nil:
 		return nil, err
 	case status.State == StateUnknown && status.Lag() != "":
 		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", s.client.Redacted(), id, status.Behind)
+	case status.Transaction.IsZero() && !isRefused():
+		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced, so %s", id, status.State, s.adviseResume(ctx, id))
 	case status.State != StatePending || status.Transaction.IsZero():
 		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced", id, status.State)
-	case status.Transaction.From != s.from:
-		return nil, fmt.Errorf("transaction %s is from %s: sign with that key", id, status.Transaction.From)
 	default:
-		return []*chain.Transaction{status.Transaction.Transaction}, nil
+		return []*chain.Transaction{status.Transaction.Transaction}, s.checkOwn(status.Transaction.Transaction)
 	}
 }

@@ -24,7 +24,7 @@ func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) (re
 		if r := s.addReceipt(ctx, opts, results[0]); r.Receipt != nil || r.Err != nil {
 			return []Sent{r}, r.Err
 		}
-		items = []*item{{Sent: results[0], want: it.want, normal: it.normal, once: it.once, pinned: it.pinned, resumed: it.resumed, isAmbiguous: it.isAmbiguous, subject: it.subject}}
+		items = []*item{{Sent: results[0], want: it.want, normal: it.normal, once: it.once, pinned: it.pinned, resumed: it.resumed, isAmbiguous: it.isAmbiguous, versions: it.versions, subject: it.subject}}
 	}
 	results, first = s.drive(ctx, opts, items, false)
 	for i, r := range results {

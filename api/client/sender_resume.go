@@ -7,10 +7,15 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
-// Resume continues a transaction whose outcome is not known, and waits like Send. It takes the
-// transaction from SenderConfig.Dir or from the node. The nonce stays, so you can repeat the call.
+// Resume continues a transaction whose outcome is not known, and waits like Send. It takes the transaction from
+// SenderConfig.Dir or from the node, even from a block that the node has reverted. The nonce stays, so you can repeat
+// the call. It follows a replacement, and succeeds whichever version the chain takes.
+//
+// If the node lacks the transaction and a new one would pay a higher fee, Resume raises the fee and reports that to
+// [Client.OnWarning]. A transaction to the system account keeps its fee.
 //
 // The zero id means all records in SenderConfig.Dir, but no payment. If Resume cannot begin, it returns only an error.
 func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([]Sent, error) {
@@ -23,26 +28,20 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	if err != nil {
 		return nil, err
 	}
-	txs := stored.selectByID(id)
-	if len(txs) == 0 && id != (chain.Hash{}) {
-		switch status, err := s.client.Transaction(ctx, id); {
-		case err != nil:
-			return nil, err
-		case status.Lag() != "":
-			return nil, passing(CodeBehind, "the outbox does not have transaction %s, and the node at %s may not have it yet, because %s: wait, or use another node", id, s.client.Redacted(), status.Behind)
-		case status.Transaction.IsZero():
-			return nil, fmt.Errorf("neither the outbox nor the node has transaction %s: check key, data directory and node; the record may have another id by now, so look for it at %s/v1/accounts/%s/history before you send it again", id, s.client.Redacted(), s.from)
-		case status.Transaction.From != s.from:
-			return nil, fmt.Errorf("transaction %s is from %s: sign with that key", id, status.Transaction.From)
-		default:
-			txs = append(txs, status.Transaction.Transaction)
-		}
-	}
+	var asked []*chain.Transaction
 	if id == (chain.Hash{}) {
-		for i, tx := range txs {
-			if txs[i], err = s.currentVersion(ctx, stored, tx); err != nil {
-				return nil, err
-			}
+		asked = stored.selectByID(id)
+	} else {
+		tx, err := s.locate(ctx, rules, &stored, id)
+		if err != nil {
+			return nil, err
+		}
+		asked = append(asked, tx)
+	}
+	txs := make([]*chain.Transaction, len(asked))
+	for i, tx := range asked {
+		if txs[i], err = s.currentVersion(ctx, stored, tx); err != nil {
+			return nil, err
 		}
 	}
 	if err := rules.VerifyTransactions(txs); err != nil {
@@ -51,21 +50,26 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	if err := s.checkDisplacement(ctx, stored, txs); err != nil {
 		return nil, err
 	}
+	if err := sendhook.Confirm(ctx, txs); err != nil {
+		return nil, err
+	}
 	items := make([]*item, len(txs))
 	for i, tx := range txs {
 		it := &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, normal: tx.Data, resumed: true}
 		// Like Replace, the call is done if the original of a replacement wins.
 		it.pinned = stored.hasReplacement(tx) && stored.timesSent(tx) == 1
 		it.isAmbiguous = tx.To != "" && stored.timesSent(tx) > 1
+		it.versions = stored.versionsOf(asked[i])
 		items[i] = it
 	}
 	return s.await(ctx, opts, items)
 }
 
-// currentVersion returns the replacement of a record if the node has one, and otherwise the record itself.
-func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, original *chain.Transaction) (*chain.Transaction, error) {
-	for _, e := range slices.Backward(withNonce(stored.replacements, original.Nonce)) {
-		if !stored.areVersions(original, e.Transaction) {
+// currentVersion returns the replacement of a transaction if the node has one, and otherwise the transaction itself.
+func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, tx *chain.Transaction) (*chain.Transaction, error) {
+	for _, e := range slices.Backward(withNonce(stored.replacements, tx.Nonce)) {
+		isSuperseded := stored.hasReplacement(tx) && e.Fee < tx.Fee // by tx itself
+		if isSuperseded || !stored.areVersions(tx, e.Transaction) {
 			continue
 		}
 		status, err := s.client.Transaction(unconfirmed(ctx), e.ID())
@@ -76,7 +80,7 @@ func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, original 
 			return e.Transaction, nil
 		}
 	}
-	return original, nil
+	return tx, nil
 }
 
 // checkDisplacement looks for pending transactions that the key has sent since with the nonces of some dropped ones, and with
@@ -100,8 +104,27 @@ func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []
 			if tx.To != "" || stored.hasReplacement(tx) {
 				return fmt.Errorf("%s, and this one would displace it: repeat the command once the pending one is in a block", taken)
 			}
-			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: resume that one afterwards"})
+			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: afterwards, " + s.adviseResume(ctx, rival.ID())})
 			break
+		}
+	}
+	return nil
+}
+
+// adviseResume returns the advice for a transaction that may have been dropped. It predicts nothing, because only Resume
+// has the facts.
+func (s *Sender) adviseResume(ctx context.Context, id chain.Hash) string {
+	return fmt.Sprintf("run %s, which completes that transaction or says what has become of it", sendhook.ResumeCommand(ctx, s.from, id))
+}
+
+// keepResumed adds a transaction that is resumed alone to the outbox, which lacks it if it comes from a reverted block, or
+// if checkNode has just cleared the outbox. The transaction then holds its nonce, and a later call knows it as the original
+// of the replacement that raiseFees makes.
+func (d *driver) keepResumed(context.Context) error {
+	for _, it := range d.filter(func(it *item) bool { return it.resumed && len(it.job.items) == 1 && d.lacksNonce(it) }) {
+		stored := storedTxs{d.box.Entries(), d.box.Replacements()}
+		if len(stored.selectByID(it.Transaction.ID())) == 0 {
+			_, _ = d.box.Add([]*chain.Transaction{it.Transaction}) // The same bytes are safe to submit even if this fails.
 		}
 	}
 	return nil

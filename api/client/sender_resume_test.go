@@ -52,9 +52,20 @@ func TestEachForwardedPaymentGetsOneWarning(t *testing.T) {
 	asked := &item{Sent: Sent{State: SendUnknown, Transaction: txs[3]}}
 	d, warnings := &driver{Sender: &Sender{client: New("http://127.0.0.1:1")}, items: []*item{asked}}, 0
 	d.client.OnWarning(func(Diagnosis) { warnings++ })
-	d.warnOfForwardedPayments(txs)
-	d.warnOfForwardedPayments(txs)
+	d.warnOfForwardedPayments(t.Context(), txs)
+	d.warnOfForwardedPayments(t.Context(), txs)
 	if warnings != 1 {
 		t.Errorf("got %d warnings", warnings)
+	}
+}
+
+func TestOnlyATransactionToTheSystemAccountKeepsItsFee(t *testing.T) {
+	d := &driver{account: &Account{}, status: &Status{}}
+	for to, want := range map[chain.Address]bool{"": true, "shop": true, chain.RegisterAddress: false} {
+		tx := chain.Transaction{To: to}
+		it := &item{Sent: Sent{State: SendUnknown, Transaction: &tx}, want: tx, resumed: true}
+		if got := d.mayRaiseFee(it); got != want {
+			t.Errorf("to %q: got %v", to, got)
+		}
 	}
 }

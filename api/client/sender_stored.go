@@ -42,6 +42,30 @@ func (s storedTxs) selectByID(id chain.Hash) (txs []*chain.Transaction) {
 	return nil
 }
 
+// add inserts a transaction that only the node has, as the latest one with its nonce.
+func (s *storedTxs) add(tx *chain.Transaction, isReplacement bool) {
+	if len(s.selectByID(tx.ID())) > 0 {
+		return
+	}
+	entries := &s.originals
+	if isReplacement {
+		entries = &s.replacements
+	}
+	at := sort.Search(len(*entries), func(i int) bool { return (*entries)[i].Nonce > tx.Nonce })
+	*entries = slices.Insert(*entries, at, outbox.Entry{Transaction: tx})
+}
+
+// versionsOf returns the ids of a transaction, and of the replacements that are certain to be versions of it.
+func (s storedTxs) versionsOf(tx *chain.Transaction) []chain.Hash {
+	ids := []chain.Hash{tx.ID()}
+	for _, e := range withNonce(s.replacements, tx.Nonce) {
+		if s.areVersions(tx, e.Transaction) {
+			ids = append(ids, e.ID())
+		}
+	}
+	return ids
+}
+
 // hasReplacement reports whether a transaction is among the replacements.
 func (s storedTxs) hasReplacement(tx *chain.Transaction) bool {
 	return slices.ContainsFunc(withNonce(s.replacements, tx.Nonce), func(e outbox.Entry) bool { return e.ID() == tx.ID() })
