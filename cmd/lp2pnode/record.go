@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -35,7 +37,9 @@ see them, and a lost receipt file cannot be recreated. For details, see lp2pnode
 lp2pnode help logs.
 
 Your key records each file only once, so it is safe to repeat an interrupted command. If you used
---text, --again or standard input, continue with --resume instead.
+--text, --again or standard input, continue with --resume instead. That flag also completes a dropped
+record or payment, or says what has become of it. If the node lacks the transaction, its fee is
+raised to what a new one would pay.
 
 A record is shown as "pending" until it is finalized or, on a chain without validators, has 6
 confirmations. It is then shown as "recorded". The command waits for this if validators can finalize
@@ -212,7 +216,8 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	results, err := r.watch(ctx, 0, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
+	confirming := sendhook.WithConfirmation(ctx, func(txs []*chain.Transaction) error { return r.confirmContinued(ctx, txs) })
+	results, err := r.watch(confirming, 0, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
 		if r.resume != "" {
 			return r.library.Resume(ctx, opts, id)
 		}
@@ -248,4 +253,13 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 		err = r.repeatToContinue(ctx, err)
 	}
 	return errors.Join(err, revoked.err("transaction"), shown)
+}
+
+// confirmContinued is confirmRelease for transactions that keep their nonces, so that only one with the missing nonce
+// can release payments.
+func (r *recorder) confirmContinued(ctx context.Context, txs []*chain.Transaction) error {
+	if !slices.ContainsFunc(txs, func(tx *chain.Transaction) bool { return tx.Nonce == r.surveyed.account.NextNonce }) {
+		return nil
+	}
+	return r.confirmRelease(ctx)
 }

@@ -136,7 +136,7 @@ func (r *recorder) checkContinuing(cmd *cobra.Command, args []string) error {
 	case given&recordkind.Proof != 0:
 		return usagef("--resume and --replace make no proof: get it later with lp2pnode receipt ID --proof FILE")
 	case r.resume != "" && r.replace != "":
-		return usagef("--resume makes no new record, and keeps the fee: leave out --resume or --replace")
+		return usagef("--resume and --replace do not go together: leave out one of them")
 	case given == 0 && r.text == "" && len(args) <= 1 && first(args) == "" && !cmd.Flags().Changed("receipts"):
 		return nil
 	case r.resume != "":

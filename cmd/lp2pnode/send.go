@@ -191,8 +191,10 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.loadKey(ctx, t); err != nil {
 		return s.nothingSent(ctx, err)
 	}
-	if err := s.confirmRelease(ctx); err != nil {
-		return err
+	if !s.continues { // Otherwise, the nonce is known only when the transaction has been found.
+		if err := s.confirmRelease(ctx); err != nil {
+			return err
+		}
 	}
 	if err := s.confirmLastCoins(ctx, t); err != nil {
 		return err

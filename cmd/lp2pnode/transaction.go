@@ -31,7 +31,8 @@ confirmations count only once the block is finalized. The command fails if the t
 replaced, expires or is unknown to the node.
 
 Do not send such a transaction again, because it may still reach the chain. The command shows how to
-resume it instead, which cannot make a second copy.`,
+resume it instead, which cannot make a second copy. The resume completes the transaction, or says
+what has become of it.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
