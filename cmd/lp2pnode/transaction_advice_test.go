@@ -31,6 +31,8 @@ type payer struct {
 	ahead   atomic.Int64 // the time by which the node's clock is ahead
 	env     []string
 	address chain.Address
+
+	served atomic.Pointer[func(*http.Request)] // if it is set, it learns of each request
 }
 
 var (
@@ -52,7 +54,12 @@ func newPayer(t *testing.T, change ...func(*node.Config)) *payer {
 		f(&p.cfg)
 	}
 	p.restart()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.handler.Load().ServeHTTP(w, r) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if served := p.served.Load(); served != nil {
+			(*served)(r)
+		}
+		p.handler.Load().ServeHTTP(w, r)
+	}))
 	t.Cleanup(func() { server.Close(); p.check(p.node.Close()) })
 	p.env = []string{"LP2P_API=" + server.URL, "LP2P_DATA_DIR=" + t.TempDir()}
 	p.address = chain.Address(regexp.MustCompile(`12D3\w+`).FindString(p.succeed("key new default --no-passphrase")))
@@ -189,24 +196,10 @@ func (p *payer) copies(text string) (count int) {
 	return count
 }
 
-func TestWhoeverFollowsTheAdviceAboutADroppedTransactionGetsOneCopy(t *testing.T) {
+// An eviction takes too long for the table of TestEveryFateOfADroppedTransactionEndsWithOneCopy.
+func TestWhoeverFollowsTheAdviceAboutAnEvictedTransactionGetsOneCopy(t *testing.T) {
 	tier.Need(t, tier.Slow)
-	type row struct {
-		drop      func(*payer)
-		meanwhile func(*payer, *chain.Transaction) // after any restart
-	}
-	rows := map[string]row{
-		"an expiry":   {drop: (*payer).expire},
-		"an eviction": {drop: (*payer).evict},
-		"a reorg":     {drop: (*payer).revertReward},
-		"another node has mined it": {drop: (*payer).evict, meanwhile: func(p *payer, tx *chain.Transaction) {
-			p.add(p.node.Ledger().Tip(), p.rich(), tx)
-		}},
-		"another command of the key has run": {drop: (*payer).expire, meanwhile: func(p *payer, _ *chain.Transaction) {
-			p.succeed("record --text other")
-		}},
-	}
-	for name, row := range rows {
+	for name, isMined := range map[string]bool{"its nonce is free": false, "another node has mined it": true} {
 		for _, kind := range []string{"record", "payment"} {
 			for _, restarts := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%s/restart=%v", name, kind, restarts), func(t *testing.T) {
@@ -218,22 +211,19 @@ func TestWhoeverFollowsTheAdviceAboutADroppedTransactionGetsOneCopy(t *testing.T
 					}
 					id := hexID.FindString(p.succeed(send))
 					sent, _ := p.node.Ledger().Pool().Get(p.pending())
-					row.drop(p)
+					p.evict()
 					if restarts {
 						p.restart()
 					}
 					_, before := p.run(t.Context(), "tx "+id) // The user may ask before or after what happens meanwhile.
-					if row.meanwhile != nil {
-						row.meanwhile(p, sent.Transaction)
+					if isMined {
+						p.add(p.node.Ledger().Tip(), p.rich(), sent.Transaction)
 					}
 					advice := advised.FindStringSubmatch(before)
 					if advice == nil {
 						t.Fatalf("tx advises no command:\n%s", before)
 					}
 					status, printed := p.whileMining(advice[1])
-					if strings.Contains(printed, "send yours again") || strings.Contains(printed, "send it again only if none did") {
-						status, printed = p.whileMining(send + " --wait")
-					}
 					if got := p.copies("mine"); got != 1 || status != exitSuccess {
 						t.Errorf("the chain has %d copies after the status %d:\n%s%s", got, status, before, printed)
 					}
@@ -329,8 +319,9 @@ func TestResumedRecordWarnsOfThePaymentThatItDisplaces(t *testing.T) {
 	dropped := hexID.FindString(p.succeed("record --fee 2 --text first"))
 	p.expire()
 	later := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7"))
-	if printed := p.succeed("record --wait=false --resume " + dropped); !strings.Contains(printed, "warning: the pending transaction "+later) {
-		t.Errorf("want a warning, got:\n%s", printed)
+	printed := p.succeed("record --wait=false --resume " + dropped)
+	if !strings.Contains(printed, "warning: the pending transaction "+later) || !strings.Contains(printed, "record --resume "+later) {
+		t.Errorf("want a warning that names the payment's resume, got:\n%s", printed)
 	}
 	if printed := p.succeed("record --wait=false --resume " + dropped); strings.Contains(printed, later) {
 		t.Errorf("nothing is left to displace, but got:\n%s", printed)
@@ -373,6 +364,59 @@ func TestTxAdvisesNothingIfNoAttemptCanSucceed(t *testing.T) {
 		if _, printed := p.run(t.Context(), "tx "+expired+flags); !advised.MatchString(printed) {
 			t.Errorf("want advice about the expired payment, got:\n%s", printed)
 		}
+	}
+	p.succeed("record --text other") // It takes the nonce, so that --replace has to ask the node.
+	if _, printed := p.run(t.Context(), "record --fee 1 --replace "+refused); !strings.Contains(printed, "only a pending one") || advised.MatchString(printed) {
+		t.Errorf("want a refusal without advice, got:\n%s", printed)
+	}
+}
+
+func TestOnlyATransactionWithTheMissingNonceWarnsThatItTakesIt(t *testing.T) {
+	for line, want := range map[string]int{
+		"record --replace WAITING --fee 2":     0,
+		"record --replace all --fee 2":         0,
+		"record --resume WAITING --wait=false": 0,
+		"record --replace DROPPED --fee 2":     1,
+		"record --resume DROPPED --wait=false": 1,
+		"record --text another --wait=false":   1,
+	} {
+		p := newPayer(t)
+		dropped := hexID.FindString(p.succeed("send " + string(p.rich()) + " 5"))
+		waiting := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7"))
+		p.expire()
+		p.succeed("record --wait=false --resume " + waiting)
+		printed := p.succeed(strings.NewReplacer("WAITING", waiting, "DROPPED", dropped).Replace(line))
+		if got := strings.Count(printed, "release"); got != want {
+			t.Errorf("%s: want %d warnings, got:\n%s", line, want, printed)
+		}
+	}
+}
+
+func TestAdvisedResumeHasTheFlagsOfItsCommand(t *testing.T) {
+	for _, line := range []string{"record --replace ID --fee 2", "record --text other"} {
+		p := newPayer(t)
+		id := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30"))
+		p.revertReward()
+		p.restart()
+		if strings.Contains(line, "--replace") { // It would take the payment from the outbox.
+			p.succeed("record --text other")
+		}
+		address := strings.TrimPrefix(p.env[0], "LP2P_API=")
+		_, printed := p.run(t.Context(), strings.Replace(line, "ID", id, 1)+" --api "+address)
+		want := fmt.Sprintf("record --resume %s --wait --key %s --api %s", id, p.address, shellQuote(address))
+		if !strings.Contains(printed, want) {
+			t.Errorf("%s: want %q, got:\n%s", line, want, printed)
+		}
+	}
+}
+
+func TestResumeSaysThatItRaisesAFee(t *testing.T) {
+	p := newPayer(t)
+	id := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30"))
+	p.expire()
+	printed := p.succeed("record --wait=false --fee 5 --resume " + id)
+	if want := fmt.Sprintf("warning: the fee of transaction %s is raised from 0 to 5, which gives it the id %s", id, p.pending()); !strings.Contains(printed, want) {
+		t.Errorf("want %q, got:\n%s", want, printed)
 	}
 }
 
