@@ -8,8 +8,10 @@ func (n *Node) guestLimit() (limit int, whyNone string) {
 	switch {
 	case n.cfg.MaxGuests == 0:
 		return 0, "this node admits no guests (--max-guests is 0)"
+	case !n.cfg.ShareGenesis:
+		return 0, "this node admits no guests (--share-genesis is false)"
 	case !wiring.Of(n.admission).SharesGenesis():
-		return 0, "this node admits no guests, because it does not hand out its genesis file"
+		return 0, "this node admits no guests, because it has members, organisations, rules of its own or a token for reading"
 	}
 	return n.cfg.MaxGuests, ""
 }

@@ -76,7 +76,7 @@ func (r *remote) hostAsGuest(ctx context.Context, tasks *sync.WaitGroup, failure
 	}
 	if !r.admitGuest(guest, limit) {
 		guest.Discard()
-		return false, fmt.Sprintf("this node serves at most %d guests (--max-guests)", limit)
+		return false, fmt.Sprintf("all places for guests are taken (--max-guests is %d)", limit)
 	}
 	tasks.Go(func() {
 		if err := guest.Run(ctx); err != nil {

@@ -295,7 +295,7 @@ func TestNewcomerGetsOnlyThePlaceOfAnIdleGuest(t *testing.T) {
 		a, limit := startHosting(t, newMemory(testRules(t, "guests")), 2)
 		reading, idle := newSubscriber(t).visit(t, a), newProgram(t, newTestHost(t), pubsub.NewGossipSub).visit(t, a)
 		newcomer := newSubscriber(t).visit(t, a)
-		if p := a.Peers()[2]; p.ID != newcomer.host.ID() || !strings.Contains(p.Detail, "at most 2 guests") || a.log.count("guest refused") != 1 {
+		if p := a.Peers()[2]; p.ID != newcomer.host.ID() || !strings.Contains(p.Detail, "--max-guests is 2") || a.log.count("guest refused") != 1 {
 			t.Errorf("want a refusal with its reason, got %+v", p)
 		}
 

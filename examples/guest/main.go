@@ -25,7 +25,7 @@ func main() {
 	defer stop(nil)
 	host := must(libp2p.New())
 	host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(network.Network, network.Conn) {
-		stop(errors.New("the node closed the connection: it has stopped, or its log says why it has no place for this guest"))
+		stop(errors.New("the node closed the connection: it has stopped, or does not admit this guest"))
 	}})
 	gossip := must(pubsub.NewGossipSub(ctx, host))
 	blocks := must(must(gossip.Join("blocks")).Subscribe())
