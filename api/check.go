@@ -34,7 +34,7 @@ func (in *verifyInput) Resolve(ctx huma.Context) (errs []error) {
 	address := ctx.URL()
 	query := address.Query()
 	for _, name := range []string{"from", "trust", "name", "subject", "text", "current"} {
-		if query.Has(name) && query.Get(name) == "" && (name != "current" || !in.Current) { // ?current alone means true
+		if query.Has(name) && query.Get(name) == "" { // cleanQuery has made ?current alone true
 			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is empty: give the value that you require, or leave the parameter out"})
 		}
 	}

@@ -63,7 +63,8 @@ func requireFull(t reflect.Type, text string) error {
 	return nil
 }
 
-// cleanQuery refuses what huma would drop: a value that it cannot decode, and a second one.
+// cleanQuery refuses what huma would drop: a value that it cannot decode, and a second one. A flag without a
+// value means true.
 func cleanQuery(r *http.Request, types map[string]reflect.Type) error {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -74,7 +75,11 @@ func cleanQuery(r *http.Request, types map[string]reflect.Type) error {
 		if t == nil {
 			continue
 		}
+		isBareFlag := t.Kind() == reflect.Bool && standsAlone(r.URL.RawQuery, name)
 		for i := range given {
+			if isBareFlag && given[i] == "" {
+				given[i] = "true" // Encode would write final=, which huma takes for absent.
+			}
 			given[i] = cleanValue(t, given[i])
 		}
 		if given = slices.Compact(given); len(given) > 1 && t.Kind() != reflect.Slice {
@@ -85,6 +90,16 @@ func cleanQuery(r *http.Request, types map[string]reflect.Type) error {
 	own := *r.URL // the server's own request shares it
 	own.RawQuery, r.URL = values.Encode(), &own
 	return nil
+}
+
+// standsAlone reports whether a query has a name without an equals sign, as in ?final.
+func standsAlone(rawQuery, name string) bool {
+	for part := range strings.SplitSeq(rawQuery, "&") {
+		if text, _ := url.QueryUnescape(part); text == name { // cleanQuery has refused a wrong escape
+			return true
+		}
+	}
+	return false
 }
 
 func cleanValue(t reflect.Type, text string) string {

@@ -64,7 +64,7 @@ func TestVerifyRouteDropsNoDemand(t *testing.T) {
 			wantProblem(t, resp, body, http.StatusUnprocessableEntity, words)
 		})
 	}
-	for _, query := range []string{"text=a+record", "current=false", "recovery="} {
+	for _, query := range []string{"text=a+record", "current=false", "current", "recovery="} {
 		if resp, body := postJSON(t, url+"/v1/receipts/verify?"+query, receipt); resp.StatusCode != http.StatusOK || strings.Contains(string(body), "differs") {
 			t.Errorf("%s: got %s", query, body)
 		}
