@@ -197,7 +197,7 @@ func (r *Rules) decodeBlock(c *checker, raw []byte, cached func(Hash) *Transacti
 	}
 	header, txs, err := SplitBlock(raw)
 	if err != nil {
-		c.fail(Invalid(RuleForm, "a canonical block", err))
+		c.fail(malformed(raw, "a canonical block", err))
 		return nil, false
 	}
 	b = &Block{raw: raw}
@@ -233,7 +233,7 @@ func (r *Rules) decodeList(raw []byte, count uint64, cached func(Hash) *Transact
 	}
 	s.End()
 	if err := s.Err(); err != nil {
-		return nil, Invalid(RuleForm, "an array of transactions", err)
+		return nil, malformed(raw, "an array of transactions", err)
 	}
 	return txs, nil
 }
@@ -254,7 +254,7 @@ func (r *Rules) decodeNext(s *canonical.Scanner, raw []byte, cached func(Hash) *
 	t := &Transaction{}
 	t.scan(s)
 	if err := s.Err(); err != nil {
-		return nil, Invalid(RuleForm, "a canonical transaction", err)
+		return nil, malformed(raw, "a canonical transaction", err)
 	}
 	t.raw = rest[:s.Offset()-(len(raw)-len(rest))]
 	if t.id = id; len(t.raw) != size {
@@ -319,7 +319,7 @@ func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 	}
 	from, to := bytes.LastIndex(raw, beforeIDs), bytes.LastIndex(raw, beforeRoot)
 	if from < 0 || to < from+len(beforeIDs) {
-		return nil, Invalid(RuleForm, "a compact block", `no "tx_ids" before "tx_root"`)
+		return nil, malformed(raw, "a compact block", `no "tx_ids" before "tx_root"`)
 	}
 	b := &CompactBlock{raw: raw, decodedMark: r.mark()}
 	if !r.decodeHeader(&c, &b.Header, bytes.Join([][]byte{raw[:from], raw[to:]}, nil)) {
@@ -334,7 +334,7 @@ func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 	s.Hex(ids)
 	s.End()
 	if err := s.Err(); err != nil {
-		return nil, Invalid(RuleForm, "a canonical compact block", err)
+		return nil, malformed(raw, "a canonical compact block", err)
 	}
 	b.txs, b.indexes = make([]*Transaction, b.TxCount), make(map[ShortID]int, b.TxCount)
 	for i := range b.txs {
