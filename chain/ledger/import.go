@@ -223,10 +223,24 @@ func (d importer) addRest(ctx context.Context, w *window) error {
 		switch {
 		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
 			return err
+		case errors.Is(err, chain.ErrUnknownParent):
+			return fmt.Errorf("line %d: %w: %s", w.lines[0], err, describeGap(w.blocks[0].Height, d.ledger.Tip().Tip.Height))
 		case err != nil:
 			return fmt.Errorf("line %d: %w", w.lines[0], err)
 		}
 	}
+}
+
+// describeGap says what an import lacks before a block whose parent is unknown.
+func describeGap(height, tip uint64) string {
+	found := fmt.Sprintf("this is block %d, and the tip is block %d", height, tip)
+	switch {
+	case height > tip+2:
+		return fmt.Sprintf("%s, so first import blocks %d to %d", found, tip+1, height-1)
+	case height == tip+2:
+		return fmt.Sprintf("%s, so first import block %d", found, tip+1)
+	}
+	return found + " of another branch or chain, so import an export of this chain that begins at a lower height"
 }
 
 // markCopy marks a store that gets its history from a file, before the first block is on disk. A

@@ -75,6 +75,23 @@ func TestImportChecksEveryRuleAndResumes(t *testing.T) {
 	}
 }
 
+func TestImportNamesAGap(t *testing.T) {
+	w := newWorld(t)
+	w.draw("g─a─b─c─d─e\n└─x─y─z", nil)
+	for _, row := range []struct{ blocks, want string }{
+		{"d e", "this is block 4, and the tip is block 0, so first import blocks 1 to 3"},
+		{"c", "this is block 3, and the tip is block 0, so first import blocks 1 to 2"},
+		{"g a b d", "this is block 4, and the tip is block 2, so first import block 3"},
+		{"y", "this is block 2, and the tip is block 2 of another branch or chain"},
+		{"z", "this is block 3, and the tip is block 2 of another branch or chain"},
+	} {
+		_, _, err := w.importText(w.lines(strings.Fields(row.blocks)...))
+		if !errors.Is(err, chain.ErrUnknownParent) || !strings.Contains(err.Error(), row.want) {
+			t.Errorf("%s: want %q, got %v", row.blocks, row.want, err)
+		}
+	}
+}
+
 // TestImportAddsManyBlocksInWindows checks that progress is reported after each window.
 func TestImportAddsManyBlocksInWindows(t *testing.T) {
 	w := newWorld(t)
