@@ -10,6 +10,8 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -24,8 +26,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. It is compressed
-with Zstandard if its name ends in .zst. Pass - to use standard output or standard input.
+const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. An export is
+compressed with Zstandard if its name ends in .zst, and an import recognises Zstandard and gzip under
+any name. Pass - to use standard output or standard input.
 
 On a chain with validators, a second file named FILE.finality proves which blocks are finalized, so
 keep the two files together. If FILE is -, name the second file with --finality.`
@@ -109,6 +112,7 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	bar.end()
 	if err == nil && path != "-" {
 		fmt.Fprintf(e.err, "%s has blocks %d to %d of %s\n", path, e.from, e.to, info)
+		warnOfPlainText(e.err, path)
 	}
 	switch {
 	case second == "":
@@ -123,6 +127,17 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 		return err
 	}
 	return printJSON(e.out, e.withCutOff(fields{"file": path, "from_height": e.from, "to_height": e.to, "finality": second, "final_height": final.Height}))
+}
+
+// otherCompressions are the extensions that promise a compression which an export does not get.
+var otherCompressions = []string{".gz", ".gzip", ".tgz", ".bz2", ".xz", ".lz4", ".zip", ".7z", ".zst", ".zstd"}
+
+// warnOfPlainText warns if the name of an export suggests that it is compressed, although it is not.
+func warnOfPlainText(stderr io.Writer, path string) {
+	extension := filepath.Ext(path)
+	if extension != ".zst" && slices.Contains(otherCompressions, strings.ToLower(extension)) {
+		fmt.Fprintf(stderr, "warning: %s is plain text despite its name; for a compressed export, choose a name that ends in .zst\n", printable(path))
+	}
 }
 
 // finalityRange returns the heights whose certificates the export has.

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -56,7 +55,7 @@ know that it has not voted since the export, pass --not-voted to let it vote imm
 			switch file, err := os.Open(cmp.Or(i.finality, args[0]+finalitySuffix)); {
 			case err == nil:
 				defer file.Close()
-				i.opts.Finality = file
+				i.opts.Finality = export.Unpack(file)
 			case i.finality != "" || !errors.Is(err, os.ErrNotExist):
 				return err
 			}
@@ -84,20 +83,11 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 			}
 		}
 	}
-	if strings.HasSuffix(path, ".zst") {
-		// A hostile file may ask for much memory.
-		z, err := zstd.NewReader(in, zstd.WithDecoderMaxWindow(32<<20), zstd.WithDecoderMaxMemory(128<<20))
-		if err != nil {
-			return fmt.Errorf("read %s: %w", path, err)
-		}
-		defer z.Close()
-		in = z
-	}
 	return i.editDirectory(node.Create, func(d *node.Directory) error {
 		if len(d.Rules().Params.Validators) == 0 && i.finality == "" {
 			i.opts.Finality = nil // it is of another chain
 		}
-		result, err := importBlocks(ctx, d, in, bar, i.opts)
+		result, err := importBlocks(ctx, d, export.Unpack(in), bar, i.opts)
 		tip := d.Ledger().Tip().Tip
 		i.emit(fields{"added": result.Added, "skipped": result.Known, "height": tip.Height, "tip": tip.Hash})
 		i.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(result.Added, "block"), result.Known, tip.Height, tip.Hash)
