@@ -177,7 +177,7 @@ func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher, m
 		case errors.As(err, new(publisher.StopError)):
 			return err
 		case err != nil:
-			fmt.Fprintf(p.err, "lp2pnode: %s; trying again in %s\n", printable(withHint(err)), p.interval)
+			fmt.Fprintf(p.err, "lp2pnode: %s; trying again in %s\n", printable(withHint(p.settings.withNamedDirectory(err))), p.interval)
 		case hasFailed:
 			fmt.Fprintln(p.err, "lp2pnode: publishing works again")
 		}

@@ -42,6 +42,7 @@ var hints = []hint{
 
 	{isSilentProxy, nil, exitFailure}, // the error has the advice
 	{hasType[serviceError], adviseService, exitFailure},
+	{hasType[namedDirectoryError], adviseDirectory, exitFailure},
 	{hasType[noNodeError], adviseChains, exitFailure},
 	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
 	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},
@@ -105,6 +106,32 @@ func adviseChains(err error) string {
 	stopped, _ := errors.AsType[noNodeError](err)
 	return fmt.Sprintf("start one with `lp2pnode` (add %s, or first make that chain the default with %s), or name another with --api",
 		dataDirChoices(stopped.others), useCommand)
+}
+
+// namedDirectoryError means that no node answers, and that the user has named the data directory of a chain.
+type namedDirectoryError struct {
+	error
+	dir string
+}
+
+func (e namedDirectoryError) Unwrap() error { return e.error }
+
+// withNamedDirectory adds the directory that the user has named to the error that no node answers, because a plain start
+// would run another node. A directory that has only keys has no node to start. It returns any other error as it is.
+func (s *settings) withNamedDirectory(err error) error {
+	if client.CodeOf(err) != client.CodeNoNode || !s.location.facts.NamesDir {
+		return err
+	}
+	o, errOfSettings := s.options(locatingSettings...)
+	if errOfSettings != nil || !hasChain(o.node.DataDir) {
+		return err
+	}
+	return namedDirectoryError{err, o.node.DataDir}
+}
+
+func adviseDirectory(err error) string {
+	e, _ := errors.AsType[namedDirectoryError](err)
+	return fmt.Sprintf("start one with `lp2pnode --data-dir %s`, or name another with --api", shellQuote(e.dir))
 }
 
 // exitStatusOf returns the exit status of a command that has failed with an error.

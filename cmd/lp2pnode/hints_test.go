@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -45,6 +46,29 @@ func TestRefusedCertificateIsNotBlamedOnTheAddress(t *testing.T) {
 		got := withHint(&client.UnreachableError{URL: "https://north", Err: &tls.CertificateVerificationError{Err: cause}})
 		if !strings.Contains(got, want) || strings.Contains(got, defaultAPI) {
 			t.Errorf("want %q, got %q", want, got)
+		}
+	}
+}
+
+func TestAdviceAfterACrashNamesTheUsersDirectory(t *testing.T) {
+	const nobody = "127.0.0.1:1"
+	dir := crashedDirectory(t, chainNamed("union"), "http://"+nobody)
+	config := filepath.Join(t.TempDir(), "config.toml")
+	write(t, config, "data-dir = '"+dir+"'\n")
+	named := "start one with `lp2pnode --data-dir " + shellQuote(dir) + "`, or name another with --api\n"
+	for _, row := range []struct {
+		env, args []string
+		want      string
+	}{
+		{nil, []string{"status", "--data-dir", dir}, named},
+		{nil, []string{"peers", "--data-dir", dir, "--json"}, named},
+		{nil, []string{"blocks", "--data-dir", dir, "--api", nobody}, named},
+		{nil, []string{"status", "--config", config}, named},
+		{[]string{"LP2P_DATA_DIR=" + dir}, []string{"pool"}, named},
+		{nil, []string{"status", "--data-dir", t.TempDir(), "--api", nobody}, "start one with `lp2pnode`, or name another with --api\n"}, // It has no chain.
+	} {
+		if code, _, errs := execute(t, row.env, row.args...); code != exitFailure || !strings.HasSuffix(errs, row.want) {
+			t.Errorf("%q with %q: want %q, got status %d, %s", row.args, row.env, row.want, code, errs)
 		}
 	}
 }

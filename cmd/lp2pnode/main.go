@@ -114,6 +114,7 @@ func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stder
 	overdue := time.AfterFunc(longRun, c.settings.warnings.flush)
 	err := root.ExecuteContext(ctx)
 	overdue.Stop()
+	err = c.settings.withNamedDirectory(err)
 	status := report(ctx, stderr, cmp.Or(c.settings.location.withServices(c.settings.location.withOtherChains(err)), c.out.flush()))
 	// An error without a result stays one line, unless blocks that the node lacks may be its untold cause.
 	if err == nil || c.hasResult || c.settings.warnings.isBehind() && !saysBehind(err) {
