@@ -57,3 +57,34 @@ func (m *Miner) levelFor(b *chain.Block) slog.Level {
 	m.logged = b.Timestamp
 	return slog.LevelInfo
 }
+
+const (
+	promptReasons  = 3               // of one pause, which are logged as soon as they apply
+	reasonInterval = 5 * time.Second // between the lines about its later reasons
+)
+
+// pauseLog paces the lines about one pause. Its reason can change many times a second, because a node that is catching
+// up names its height in it.
+type pauseLog struct {
+	lines   int       // so far
+	last    time.Time // of the last line
+	pending bool      // the present reason has not been logged
+}
+
+// pause sets why the miner does not mine, and logs a new reason. If the line has to wait, the result receives when it is
+// time to call pause again. Otherwise the result is nil.
+func (m *Miner) pause(reason string) (due <-chan time.Time) {
+	log := &m.pauseLog
+	if m.setState(reason) {
+		log.pending = true
+	}
+	if !log.pending {
+		return nil
+	}
+	if early := reasonInterval - time.Since(log.last); log.lines >= promptReasons && early > 0 {
+		return time.After(early)
+	}
+	*log = pauseLog{lines: log.lines + 1, last: time.Now()}
+	m.cfg.Logger.Info(m.messages().paused, "reason", reason)
+	return nil
+}

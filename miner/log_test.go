@@ -2,6 +2,7 @@ package miner
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +36,41 @@ func TestLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReasonThatKeepsChangingDoesNotFloodTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		policy := newBarrier("looking for peers")
+		m := w.miner(t, Config{Sealer: &sleeper{takes: time.Hour}, Empty: true, Policy: policy})
+		defer start(t, m)()
+		change := func(reason string) {
+			synctest.Wait()
+			policy.set(reason)
+			synctest.Wait()
+		}
+		for batch := range 1200 { // for twelve seconds
+			reason := fmt.Sprintf("catching up from height %d.", 128*batch)
+			change(reason)
+			if got := m.State().Reason; got != reason {
+				t.Fatalf("want the state %q at once, got %q", reason, got)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		w.log.want(t, 1, "looking for peers")
+		w.log.want(t, 1, "catching up from height 0.")
+		w.log.want(t, 2+2, "catching up") // two at once, and one each after five and ten seconds
+
+		change("the clock is wrong")
+		time.Sleep(reasonInterval)
+		w.log.want(t, 1, "the clock is wrong")
+		time.Sleep(time.Hour)
+		w.log.want(t, 6, "mining paused")
+
+		change("the disk is full")
+		w.log.want(t, 1, "the disk is full")
+		change("")
+		change("the next pause")
+		w.log.want(t, 1, "the next pause")
+	})
 }

@@ -103,6 +103,8 @@ type Miner struct {
 	paused  bool       // the policy has blocked mining since the last template; owned by Run
 	logged  uint64     // the timestamp of the last block in the ordinary log; owned by Run
 
+	pauseLog pauseLog // since the last template; owned by Run
+
 	mu      sync.Mutex
 	state   State    // guarded by mu
 	samples []sample // of the last rateWindow, oldest first; guarded by mu
@@ -210,8 +212,12 @@ func (m *Miner) Run(ctx context.Context) error {
 		reason, changed := m.cfg.Policy.Blocked()
 		if reason != "" {
 			m.paused = true
-			m.pause(reason)
-			wait(ctx, changed, nil)
+			lineIsDue := m.pause(reason)
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-lineIsDue:
+			}
 			continue
 		}
 		err := m.mine(ctx, changed)
@@ -231,12 +237,6 @@ func (m *Miner) Run(ctx context.Context) error {
 	return nil
 }
 
-func (m *Miner) pause(reason string) {
-	if m.setState(reason) {
-		m.cfg.Logger.Info(m.messages().paused, "reason", reason)
-	}
-}
-
 // mine works on one template until it has a block, or the template is stale, or
 // the policy changes.
 func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
@@ -246,6 +246,7 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	} else if err != nil {
 		return fmt.Errorf("make a template: %w", err)
 	}
+	m.pauseLog = pauseLog{}
 	if m.paused { // not earlier, because a node that is no validator gets no template
 		m.paused = false
 		m.cfg.Logger.Info(m.messages().resumed)
