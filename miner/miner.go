@@ -261,7 +261,7 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	m.setState("")
 	m.sample()
 
-	sealing, cancel := context.WithTimeout(ctx, renewAfter)
+	sealing, cancel := untilRenewal(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer cancel()
@@ -376,20 +376,15 @@ func (s *Signer) Seal(ctx context.Context, h chain.Header) (chain.Header, error)
 	return h, ErrRenew
 }
 
-// sign gives up when ctx is cancelled, but not at its deadline. That only renews templates, and a slow
+// sign gives up when ctx ends, but not when a miner only wants to renew its template, because a slow
 // signer would never finish one.
 func (s *Signer) sign(ctx context.Context, h chain.Header) (_ chain.Header, err error) {
 	if s.Sign == nil {
 		h.Sign(s.Seed)
 		return h, nil
 	}
-	signing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	signing, cancel := withoutRenewal(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		if errors.Is(ctx.Err(), context.Canceled) {
-			cancel()
-		}
-	})()
 	h.Nonce = 0
 	hash := h.ComputeHash()
 	h.Hash = hash
