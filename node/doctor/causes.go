@@ -18,6 +18,9 @@ import (
 // wires are the settings that only the command makes in a Config.
 type wires struct {
 	ByCause bool // Run reports for people, as byCause describes
+
+	// HasDefaultAPI says that the user has not given Config.API, so it may be the address of another node.
+	HasDefaultAPI bool
 }
 
 type wired = wiring.Wires[wires]

@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -153,6 +154,52 @@ func TestRunningNodeReportsItsOwnProblems(t *testing.T) {
 	status.Genesis = chain.Hash{1}
 	if results := examine(t, diskWith{vfs.NewMem(), 1 << 40}, at); len(results) != 3 || !strings.Contains(results[0].Found, "no node of this chain") {
 		t.Errorf("want a node of another chain ignored, got %+v", results)
+	}
+}
+
+// TestEmbeddedNodeIsAskedAtTheGivenAddress has a node that uses its directory without naming an API there.
+func TestEmbeddedNodeIsAskedAtTheGivenAddress(t *testing.T) {
+	cfg := nodetest.Config()
+	cfg.DataDir = t.TempDir()
+	n := nodetest.Open(t, cfg)
+	answering := func(code int, body any) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if code != http.StatusOK {
+				w.Header().Set("Content-Type", "application/problem+json")
+			}
+			w.WriteHeader(code)
+			_ = json.NewEncoder(w).Encode(body)
+		}))
+		t.Cleanup(server.Close)
+		return server.Listener.Addr().String()
+	}
+	status := client.Status{Genesis: n.Rules().Genesis().Hash, Started: n.Started(), Warnings: []client.Check{{Name: "rules", Detail: "a block breaks a rule"}}}
+	own := answering(http.StatusOK, status)
+	status.Started = status.Started.Add(time.Second)
+	other := answering(http.StatusOK, status)
+	failing := answering(http.StatusInternalServerError, client.Problem{Status: http.StatusInternalServerError})
+	for _, row := range []struct {
+		what, address string
+		isDefault     bool
+		want          string
+		ok            bool
+	}{
+		{"its address", own, false, "a block breaks a rule", false},
+		{"it has the default address", own, true, "a block breaks a rule", false},
+		{"no address", "", false, "has no API to ask", true},
+		{"the address of another node", other, false, "is another one", true},
+		{"another node has the default address", other, true, "has no API to ask", true},
+		{"an address at which nothing listens", "127.0.0.1:1", false, "nothing listens at", true},
+		{"its API fails", failing, false, "its API does not answer", false},
+		{"something fails at the default address", failing, true, "has no API to ask", true},
+	} {
+		c := &checker{cfg: Config{Node: cfg, API: row.address}, fs: vfs.Default, rules: n.Rules()}
+		wiring.Of(&c.cfg).HasDefaultAPI = row.isDefault
+		results := c.checkNode(t.Context())
+		if last := results[len(results)-1]; last.OK != row.ok || !strings.Contains(last.Found, row.want) {
+			t.Errorf("%s: want %q, got %+v", row.what, row.want, results)
+		}
 	}
 }
 
