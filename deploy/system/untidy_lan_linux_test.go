@@ -124,7 +124,7 @@ func TestLANDoctorNamesALostLinkWithoutMDNS(t *testing.T) {
 	}
 }
 
-func TestLANDoctorNotesALostLinkBesideAVPN(t *testing.T) {
+func TestLANDoctorNamesALostLinkBesideAVPN(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t)
 	other := l.boot("--mine=false", "--mdns=false")
@@ -138,11 +138,21 @@ func TestLANDoctorNotesALostLinkBesideAVPN(t *testing.T) {
 		t.Errorf("the cable is plugged in, but doctor says:\n%s", report)
 	}
 	l.cable(m.name, "down")
-	m.expect(1, "note +there is no link on .*eth0", "doctor") // The node need not have lost its peer yet.
+	m.await("the loss of the carrier", func() bool {
+		state, _ := l.at(m.name, "ip", "link", "show", "eth0").Output()
+		return strings.Contains(string(state), "NO-CARRIER")
+	})
+	m.expect(1, "problem +this machine has no link on eth0", "doctor") // The node need not have lost its peer yet.
 	other.stop()
+	m.awaitDiscovery("two failed dials", func(d client.Discovery) bool { return len(d.Missing) == 2 })
 	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
+	m.expect(1, "problem +this machine has no link on eth0, so(?s:.*)doctor: 1 problem\n", "doctor")
+
+	l.on(m.name, "ip", "addr", "flush", "dev", "eth0")
+	l.on(m.name, "ip", "addr", "add", "10.8.0.2/24", "dev", "wg0")
+	l.on(m.name, "ip", "route", "add", "default", "dev", "wg0")
 	if report := m.expect(1, "note +there is no link on .*eth0", "doctor"); strings.Contains(report, "plug in") {
-		t.Errorf("the peers may be behind the VPN, but doctor blames the cable:\n%s", report)
+		t.Errorf("the peers are behind the VPN, but doctor blames the cable:\n%s", report)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/libp2p/go-netroute"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
@@ -108,12 +107,8 @@ func markShortLived(prospects map[string]prospect, table string) {
 // defaultRouteInterfaces returns the indexes of the interfaces with a default route. It only reads
 // the routing table, and sends nothing.
 func defaultRouteInterfaces() (indexes []int) {
-	routes, err := netroute.New()
-	if err != nil {
-		return nil
-	}
 	for _, anywhere := range []string{"203.0.113.1", "2001:db8::1"} { // reserved for examples, so only a default route has them
-		if i, _, _, err := routes.Route(net.ParseIP(anywhere)); err == nil && i != nil && i.Flags&net.FlagLoopback == 0 {
+		if i, found := Route(net.ParseIP(anywhere)); found && i.Flags&net.FlagLoopback == 0 {
 			indexes = append(indexes, i.Index)
 		}
 	}

@@ -149,9 +149,11 @@ func (c *checker) consequence(effects []Result) Result {
 // unreachedPeers groups the peers that the node fails to reach.
 func (c *checker) unreachedPeers() (groups []absence) {
 	left := slices.Clone(c.missingPeers())
-	if remote := filter(left, isRemote); len(c.deadLinks) > 0 && len(remote) > 0 {
-		groups = append(groups, c.describeLostLink(remote))
-		left = slices.DeleteFunc(left, isRemote)
+	if c.isLocal { // A node that was only found at an address may be on another machine.
+		if lost := c.machine.findLostLink(left, c.peers); len(lost.peers) > 0 {
+			groups = append(groups, c.describeLostLink(lost))
+			left = slices.DeleteFunc(left, func(m client.MissingPeer) bool { return slices.Contains(lost.peers, m) })
+		}
 	}
 	for len(left) > 0 {
 		first := left[0]

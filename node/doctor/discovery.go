@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
-	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -27,10 +25,6 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	c.discovery, _ = c.api.Discovery(ctx) // Earlier releases do not report it.
 	if c.discovery == nil {
 		return nil
-	}
-	if c.isLocal {
-		interfaces, _ := netif.List() // Without the list, only this cause is missing.
-		c.deadLinks = deadLinks(interfaces)
 	}
 	if c.status.CutOff != "" {
 		cutOff := note("the node is cut off, because %s", c.status.CutOff)
@@ -81,15 +75,15 @@ func (c *checker) checkLinks(context.Context) []Result {
 	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || !c.isLocal {
 		return nil
 	}
-	interfaces, _ := netif.List() // Without the list, only this hint is missing.
 	isCutOff := c.status.CutOff != ""
-	missesMachines := c.reportsByCause() && slices.ContainsFunc(c.discovery.Missing, isRemote) && mayLackLink(interfaces)
-	if !isCutOff && !missesMachines {
+	missesMachines := slices.ContainsFunc(c.discovery.Missing, func(m client.MissingPeer) bool { return isRemote(m.Address) })
+	mayLackLink := c.reportsByCause() && missesMachines && c.machine.hasOnlyDeadLinks()
+	if !isCutOff && !mayLackLink {
 		return nil
 	}
 	var names []string
-	for _, i := range interfaces {
-		if i.Flags&net.FlagRunning == 0 && !i.ForContainers() {
+	for _, i := range c.machine.interfaces {
+		if !i.HasCarrier() && (i.IsPhysical() || i.IsTunnel()) {
 			names = append(names, i.Name)
 		}
 	}

@@ -193,13 +193,22 @@ func (c *checker) checkLAN(ctx context.Context) []Result {
 	}
 	found = slices.DeleteFunc(found, func(i peer.AddrInfo) bool { return c.status != nil && c.status.PeerID == i.ID.String() })
 	if len(found) == 0 {
-		return []Result{ok("no other node of this chain announces itself; if there is one, multicast does not reach it: use --bootstrap ADDRESS")}
+		return []Result{c.describeSilentLAN()}
 	}
 	var results []Result
 	for _, info := range found[:min(len(found), maxNeighbours)] {
 		results = append(results, c.checkNeighbour(ctx, info).about(info.ID.String()))
 	}
 	return results
+}
+
+// describeSilentLAN returns the result of a search that has found no node.
+func (c *checker) describeSilentLAN() Result {
+	const silence = "no other node of this chain announces itself"
+	if c.machine.hasOnlyDeadLinks() {
+		return note("%s, but this machine has no link on %s", silence, problems.Names(c.machine.deadLinks()))
+	}
+	return ok("%s; if there is one, multicast does not reach it: use --bootstrap ADDRESS", silence)
 }
 
 func (c *checker) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result {
