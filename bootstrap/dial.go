@@ -185,7 +185,6 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 
 func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *knownPeer, now time.Time) {
 	p.start(now)
-	p.anchor = false
 	// libp2p would also dial all that it remembers, eight at a time, which can take longer than a try may.
 	if !c.connected(p.ID) {
 		c.host.Peerstore().UpdateAddrs(p.ID, peerstore.RecentlyConnectedAddrTTL, 0)

@@ -14,11 +14,10 @@ import (
 // An eclipse attack surrounds a node with peers of one attacker, who can have any
 // number of identities and connect with all of them. So a node keeps some peers that it
 // dialled itself. It dials them however many peers connect to it, never disconnects
-// them for others, and prefers different subnets. After a restart it dials two of them
-// first. In addition, no subnet can fill the peer book.
+// them for others, and prefers different subnets. Two of them become its
+// anchors (anchors.go). In addition, no subnet can fill the peer book.
 const (
 	maxOutbound    = 8  // peers that this node dialled and keeps
-	maxAnchors     = 2  // of those, dialled first after a restart
 	maxSubnetPeers = 32 // of one public subnet in the peer book
 	outboundTag    = "lp2p-outbound"
 )
@@ -63,7 +62,6 @@ func (c *Connector) keepOutbound(connected []outboundPeer) {
 	for _, id := range c.outbound {
 		c.host.ConnManager().Protect(id, outboundTag)
 	}
-	c.book.setAnchors(c.outbound)
 }
 
 // chooseOutbound returns the peers to keep: preferred ones, then those kept before that are
@@ -100,7 +98,7 @@ func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 // removes another one: from the same subnet if that has too many, else from the subnet
 // that has most. Peers that this node never dialled go first, then those not seen for
 // longest. A peer that only connected to this node replaces neither one that was dialled
-// nor one that is connected too.
+// nor one that is connected too. Required peers and anchors always stay.
 func (b *peerBook) evictFor(subnet string, dialled bool) bool {
 	sizes, total := map[string]int{}, 0
 	for _, p := range b.peers {
@@ -122,7 +120,7 @@ func (b *peerBook) evictFor(subnet string, dialled bool) bool {
 	}
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if !p.handshaked || p.required() || p.Subnet != evictFrom {
+		if !p.handshaked || p.hasPriority() || p.Subnet != evictFrom {
 			continue
 		}
 		if worst == nil || cmp.Or(trueFirst(!p.Dialled, !worst.Dialled), p.Seen.Compare(worst.Seen), cmp.Compare(p.ID, worst.ID)) < 0 {

@@ -111,9 +111,7 @@ func TestAnchorsAreDialledFirstAfterRestart(t *testing.T) {
 	for i, id := range ids {
 		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), subnet: "198.51.0.0/16", dialled: i < 10}, now.Add(time.Duration(i)*time.Second))
 	}
-	b.setAnchors(nil)
-	b.setAnchors(ids[3:7])
-	b.setAnchors(ids[5:6]) // one outbound peer is left, so the other anchor stays
+	b.updateAnchors([]peer.ID{ids[3], ids[5], ids[6]}, bansNobody, now)
 	b.save(now)
 	h := newHost(t, newKey(t), "0")
 	c, err := New(h, Config{FS: disk, Path: "peers.json", Network: testNetwork{host: h}, Entries: entries(t, "/ip4/192.0.2.1/tcp/1/p2p/"+someID)})

@@ -61,7 +61,7 @@ func (c *Connector) isInCrowd() bool {
 	return present >= enoughPeers
 }
 
-// chooseDials returns those of the due peers that the node dials now. With enough peers, these are the required ones,
+// chooseDials returns those of the due peers that the node dials now. With enough peers, these are the required ones, the anchors,
 // sometimes one for the extra connection, and the distant ones for as long as the node has few of them.
 func (c *Connector) chooseDials(due []*knownPeer, now time.Time) []*knownPeer {
 	isExtraDue := !now.Before(c.extra.due)
@@ -75,7 +75,7 @@ func (c *Connector) chooseDials(due []*knownPeer, now time.Time) []*knownPeer {
 	lacksDistantPeers := c.lacksDistantPeers()
 	for _, p := range due {
 		switch {
-		case p.required():
+		case p.hasPriority():
 			chosen = append(chosen, p)
 		case lacksDistantPeers && c.isDistant(p.ID):
 			distant = append(distant, p)
@@ -120,9 +120,9 @@ func (c *Connector) replaceExtra(handshaked []peer.ID) {
 	e.next = ""
 }
 
-// isNeeded reports whether a peer has an outbound slot, or is a bootstrap peer, a validator or a relay in use.
+// isNeeded reports whether a peer has an outbound slot, or is an anchor, a bootstrap peer, a validator or a relay in use.
 func (c *Connector) isNeeded(id peer.ID) bool {
-	// The first two are protected from pruning, and so is a relay at which this node has a reservation.
+	// The first three are protected from pruning, and so is a relay at which this node has a reservation.
 	if c.host.ConnManager().IsProtected(id, "") || slices.Contains(c.cfg.Validators(), id) {
 		return true
 	}

@@ -179,6 +179,7 @@ func TestPreviousExtraConnectionIsClosedUnlessItIsNeeded(t *testing.T) {
 	for name, change := range map[string]func(*Connector, peer.ID){
 		"unneeded":       func(*Connector, peer.ID) {},
 		"outbound slot":  func(c *Connector, id peer.ID) { c.keepOutbound([]outboundPeer{{id: id}}) },
+		"anchor":         func(c *Connector, id peer.ID) { c.book.anchors = []peer.ID{id}; c.keepAnchors(time.Now()) },
 		"bootstrap peer": func(c *Connector, id peer.ID) { c.host.ConnManager().Protect(id, configuredTag) },
 		"validator":      func(c *Connector, id peer.ID) { c.cfg.Validators = func() []peer.ID { return []peer.ID{id} } },
 		"relay":          func(c *Connector, id peer.ID) { c.host = relayedHost{c.host, id} },
@@ -190,6 +191,7 @@ func TestPreviousExtraConnectionIsClosedUnlessItIsNeeded(t *testing.T) {
 			l, previous := h.laptops[0], h.laptops[1].ID()
 			l.inspect(func(c *Connector, _ time.Time) {
 				c.keepOutbound(nil)
+				c.host.ConnManager().Unprotect(previous, anchorTag)
 				c.extra.current = previous
 				c.extra.next = h.laptops[2].ID()
 				change(c, previous)

@@ -67,7 +67,7 @@ type knownPeer struct {
 	missed     bool           // it is among the last peers of a node that has few
 	announced  time.Time      // when mDNS last announced it; zero if it does not any more
 	hints      []ma.Multiaddr // where peers say that this validator is
-	anchor     bool           // is dialled first after the start
+	anchor     bool           // it is among the book's anchors
 	source     peer.ID        // that suggested it; "" if none did
 	locatedBy  string         // what has last told this node where it is; "" is the file
 	problem    string         // why the last dial failed; "" if it did not
@@ -153,7 +153,7 @@ func (b *peerBook) add(id peer.ID, configured bool) *knownPeer {
 // recordFound records a peer that is said to be somewhere. Nothing is proven yet. It returns nil if the book is full.
 func (b *peerBook) recordFound(id peer.ID, now time.Time) *knownPeer {
 	p := b.add(id, false)
-	if p != nil {
+	if p != nil && !p.anchor { // Only a connection ends an anchor's absence.
 		p.Seen = now
 	}
 	return p
@@ -177,7 +177,11 @@ func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownP
 		p.Addrs = trimAddrs(slices.Concat(p.Addrs, addrs))
 		return p
 	}
-	hasMoved := p.learn(addrs)
+	var proven []ma.Multiaddr
+	if p.anchor { // Forged announcements must not push the address of its last connection out of the book.
+		proven = p.Addrs[:min(1, len(p.Addrs))]
+	}
+	hasMoved := p.learn(slices.Concat(proven, addrs))
 	if isBack || hasMoved {
 		b.log.Debug("peer found on the LAN", "peer", info.ID, "addresses", addrs)
 		p.prompt(now)
@@ -270,20 +274,6 @@ func (b *peerBook) due(now time.Time) (due []*knownPeer, running int, next time.
 	}
 	slices.SortFunc(due, dialOrder)
 	return due, running, next
-}
-
-// setAnchors keeps the first of the outbound peers as anchors. If there are too few, older
-// anchors stay.
-func (b *peerBook) setAnchors(outbound []peer.ID) {
-	var anchors []peer.ID
-	for _, id := range slices.Concat(outbound, b.anchors) {
-		if p := b.peers[id]; p != nil && !p.ephemeral && len(anchors) < maxAnchors && !slices.Contains(anchors, id) {
-			anchors = append(anchors, id)
-		}
-	}
-	if !slices.Equal(anchors, b.anchors) {
-		b.anchors, b.changed = anchors, true
-	}
 }
 
 // openBook reads the peer book. A node can run without one, so every problem is a warning,

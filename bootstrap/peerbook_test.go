@@ -75,7 +75,7 @@ func TestPeerBookIsRestored(t *testing.T) {
 	b.recordHandshake(peerInfo{id: ids[1], addrs: someAddrs(1), subnet: "203.0.0.0/16", dialled: true}, now.Add(time.Hour))
 	b.recordAnnouncement(peer.AddrInfo{ID: ids[2], Addrs: someAddrs(1)}, now)
 	b.add(ids[3], true).configured = true
-	b.setAnchors(ids[1:2])
+	b.updateAnchors(ids[1:2], bansNobody, now)
 	b.save(now)
 	log := &logBuffer{}
 	again := openBook(disk, "peers.json", log.logger())
