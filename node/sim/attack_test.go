@@ -13,9 +13,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // attackConfig returns a network of nodes that all mine, and these bad peers.
@@ -242,7 +249,7 @@ func (n *Node) miners() map[chain.Address]int {
 
 // TestFiftyPeersCannotEclipseNode surrounds one node with bad peers. The node restarts without
 // a bootstrap list while all other nodes are off, and these do not dial it afterwards. It
-// finds them again through its peer book.
+// finds them again through the anchors of its peer book.
 func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
@@ -257,9 +264,12 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 		s.Leave(victim)
 		victim.entries = nil
 		others := s.Nodes[1:]
+		for _, n := range others {
+			n.entries = slices.DeleteFunc(n.entries, func(addr string) bool { return addr == victim.Addr() })
+			n.configure = neverDials(victim)
+		}
 		for range restarts {
 			for _, n := range others {
-				n.entries = slices.DeleteFunc(n.entries, func(addr string) bool { return addr == victim.Addr() })
 				s.Leave(n)
 			}
 			s.Restart(victim)
@@ -272,6 +282,12 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 			if len(honest) < 2 {
 				t.Errorf("want the node connected to the others, got %d of %d", len(honest), len(others))
 			}
+			for _, n := range honest {
+				isInbound := func(p p2p.Peer) bool { return p.ID == n.id && p.Direction == "inbound" }
+				if slices.ContainsFunc(victim.Network().Peers(), isInbound) {
+					t.Errorf("%s has dialled the node", n)
+				}
+			}
 			s.requireNoFailures()
 			s.Leave(victim)
 		}
@@ -281,6 +297,15 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 		s.logf("\n%s", AttackTable(a))
 		s.CheckAll()
 	})
+}
+
+// neverDials returns a setting with which a node cannot dial another one, although its peer book and its peers know the address.
+func neverDials(other *Node) func(*node.Config) {
+	addr := ma.StringCast(listenAddr(other.Machine))
+	rank := func(addrs []ma.Multiaddr) []network.AddrDelay {
+		return swarm.NoDelayDialRanker(slices.DeleteFunc(slices.Clone(addrs), addr.Equal))
+	}
+	return func(cfg *node.Config) { cfg.Libp2p = append(cfg.Libp2p, libp2p.SwarmOpts(swarm.WithDialRanker(rank))) }
 }
 
 // requireNoFailures checks that no node has recorded a failure of another node, except for
