@@ -1,7 +1,32 @@
 package wiring
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
 
 // ErrRulePanicked is why the ledger could not judge a block or a transaction by the rules of an embedding program. It
 // matches none of the errors of package chain, because no peer is to blame.
 var ErrRulePanicked = errors.New("a rule of this program has panicked")
+
+// RulePanicError is ErrRulePanicked with its details.
+type RulePanicError struct {
+	Rule  string // the field of node.Config, which is CheckHeader or CheckTransaction
+	Value string // of the panic; it is meant for the log, and not for clients
+
+	// OnProvedWork is set by the ledger if it remembers the block at which the rule has panicked.
+	OnProvedWork func(chain.Work)
+}
+
+func (e *RulePanicError) Error() string { return ErrRulePanicked.Error() + ": " + e.Value }
+
+func (e *RulePanicError) Unwrap() error { return ErrRulePanicked }
+
+// NoteProvedWork tells the ledger how much work headers have proved for the branch of the block. The ledger itself
+// sees nothing of that branch beyond the block.
+func (e *RulePanicError) NoteProvedWork(work chain.Work) {
+	if e.OnProvedWork != nil {
+		e.OnProvedWork(work)
+	}
+}

@@ -1,0 +1,86 @@
+package ledger
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+)
+
+// keptPanics is for how many blocks the ledger remembers a panic. Those with the most work stay, so that cheap blocks
+// cannot hide a better chain.
+const keptPanics = 16
+
+// rulePanic is a block that the ledger could not judge, because a rule of the embedding program has panicked.
+type rulePanic struct {
+	Block chain.Cursor
+	Rule  string     // CheckHeader or CheckTransaction
+	work  chain.Work // the most that headers have proved for a chain with the block
+}
+
+// rulePanics remembers such blocks. It is safe for concurrent use.
+type rulePanics struct {
+	mu     sync.Mutex
+	byWork []rulePanic // the most work first; guarded by mu, and replaced instead of changed
+}
+
+func (r *rulePanics) list() []rulePanic {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.byWork
+}
+
+// add remembers a block, or raises the work of one that it has.
+func (r *rulePanics) add(p rulePanic) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var all []rulePanic
+	for _, known := range r.byWork {
+		if known.Block != p.Block {
+			all = append(all, known)
+		} else if known.work.Cmp(p.work) > 0 {
+			p.work = known.work
+		}
+	}
+	all = append(all, p)
+	slices.SortStableFunc(all, func(a, b rulePanic) int { return b.work.Cmp(a.work) })
+	r.byWork = all[:min(len(all), keptPanics)]
+}
+
+// notePanic remembers a block whose verification has ended in a panic, and returns why the block is not added. That is
+// the same error, unless the block cannot be executed and is therefore invalid anyway. With mu held.
+func (l *Ledger) notePanic(b *chain.Block, why error) error {
+	panicked, ok := errors.AsType[*wiring.RulePanicError](why)
+	parent, err := l.verifier.storedState(b.PrevHash)
+	if !ok || err != nil { // The parent of a block from gossip may not be stored yet. Sync brings the block again.
+		return why
+	}
+	isKnown := slices.ContainsFunc(l.panics.list(), func(p rulePanic) bool { return p.Block == b.Cursor() })
+	if !isKnown { // Sync tries the block again and again, and its fork may be deep.
+		_, _, err := l.reorgTo(b.Cursor(), []stagedBlock{{Block: b}})
+		if invalid, ok := errors.AsType[*branchError](err); ok {
+			l.log.Warn("block breaks a rule", "hash", invalid.branch[0], "error", invalid.err)
+			l.verifier.markBranchInvalid(invalid)
+			return invalid
+		}
+	}
+	panicked.OnProvedWork = func(work chain.Work) { l.panics.add(rulePanic{b.Cursor(), panicked.Rule, work}) }
+	panicked.OnProvedWork(parent.Extend(&b.Header).Work)
+	return why
+}
+
+// blockingPanic returns the remembered block that keeps the ledger from the chain with the most work, or nil.
+func (l *Ledger) blockingPanic() *rulePanic {
+	for _, p := range l.panics.list() {
+		if p.work.Cmp(l.Tip().Work) <= 0 {
+			break
+		}
+		isStored, _ := l.Has(p.Block.Hash) // The store reports its own damage.
+		if !isStored && !l.verifier.invalid.Contains(p.Block.Hash) {
+			return &p
+		}
+	}
+	return nil
+}
