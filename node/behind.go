@@ -25,7 +25,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 // strings. A node that is behind cannot say that a record is current, or that there is none. Call
 // Behind before you read what it has to hold for.
 //
-// The codes are writes_paused, catching_up, store_wrong, needs_upgrade, awaits_trust, conflict, and those of CutOff.
+// The codes are writes_paused, catching_up, store_wrong, rule_panicked, needs_upgrade, awaits_trust, conflict, and those of CutOff.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds. A node whose ledger has ended asks nobody.

@@ -43,6 +43,7 @@ func scenes() []scene {
 		of("lost blocks", playLostBlocks, condition.LostBlocks),
 		of("forged quick copy", playForgedQuickCopy, condition.StoreUnverified, condition.WrongCopy),
 		of("new rule", playNewRule, condition.RuleBroken),
+		of("rule that panics", playRuleThatPanics, condition.RulePanicked),
 		of("absent bootstrap peer", playAbsentBootstrapPeer, condition.NoPeers, condition.PeerUnreachable, condition.MiningPaused, condition.NoNewBlocks),
 		of("absent remembered peer", playAbsentRememberedPeer, condition.RememberedUnreachable),
 		of("peer in another network", playPeerInAnotherNetwork, condition.Unreachable),
@@ -130,6 +131,16 @@ func playNewRule(w *witness) {
 	n.configure = withOwnRule
 	s.Restart(n)
 	w.sees(n, condition.RuleBroken)
+}
+
+func playRuleThatPanics(w *witness) {
+	s := newMinedChain(w, 2)
+	plain, n := s.Nodes[0], s.Nodes[1]
+	n.configure = withOwnRule
+	s.start(plain, n)
+	s.mineWith(plain, []*chain.Transaction{s.sign(unsignedRecord(1, "panic"))})
+	s.awaitCause(n, condition.RulePanicked)
+	w.sees(n, condition.RulePanicked)
 }
 
 func playFullDisk(w *witness) {

@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -113,6 +114,58 @@ func TestChainThatMakesARulePanicHidesNoLighterOne(t *testing.T) {
 		})
 		if blames(late) {
 			t.Errorf("it blames a peer: %+v", late.Network().EventCounts())
+		}
+	})
+}
+
+func TestNodeWhoseRulePanicsIsBehindUntilItHasAsMuchWork(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	synctest.Test(t, func(t *testing.T) {
+		s := newMinedChain(&witness{T: t}, 2)
+		plain, n := s.Nodes[0], s.Nodes[1]
+		n.configure = func(cfg *node.Config) {
+			withOwnRule(cfg)
+			cfg.Mine = true // It has no hash power, but says whether it would use some.
+			cfg.MineEmpty = true
+		}
+		s.start(plain)
+		s.Mine(plain, 0)
+		s.mineWith(plain, []*chain.Transaction{s.sign(unsignedRecord(1, "panic"))})
+		for range 3 {
+			s.Mine(plain, 0)
+		}
+		s.start(n)
+		s.awaitCause(n, condition.RulePanicked)
+		requireFault := func() {
+			t.Helper()
+			const want = "this program's rule CheckTransaction has panicked at block 2 of a chain with more work"
+			code, why := n.Node.Behind(t.Context())
+			if notSynced, _ := n.Node.NotSynced(); code != "rule_panicked" || why != want || notSynced != code {
+				t.Fatalf("at height %d, the node is behind with %q (%s), and not synced with %q", n.Ledger().Tip().Tip.Height, code, why, notSynced)
+			}
+		}
+		paused := 0
+		for range 120 { // Sync tries the block again several times.
+			time.Sleep(time.Second)
+			requireFault()
+			if !n.Node.Miner().State().Mining {
+				paused++
+			}
+		}
+		if paused > 12 {
+			t.Errorf("the miner is paused in %d of 120 seconds", paused)
+		}
+		if err := n.Node.SubmitTransaction(t.Context(), s.sign(unsignedRecord(2, "good"))); err != nil {
+			t.Errorf("the node refuses a transaction: %v", err)
+		}
+
+		s.Leave(plain) // The work stays proved without the peer.
+		for range 4 {
+			requireFault()
+			s.Mine(n, 0)
+		}
+		if slices.ContainsFunc(n.Node.Checks(), func(c node.Check) bool { return c.Code == "rule_panicked" }) {
+			t.Error("the fault outlasts a chain with as much work")
 		}
 	})
 }

@@ -116,6 +116,8 @@ func Warnings(f *Facts) []Check {
 func checkSync(f *Facts) Check {
 	const fix = "wait; if the height stands still, lp2pnode peers says why no blocks arrive"
 	switch s := f.Sync; {
+	case f.holds(condition.RulePanicked): // The node keeps trying to catch up, but waiting would not help.
+		return f.reported(condition.RulePanicked)
 	case !f.holds(condition.CatchingUp):
 		return passed("sync", "no peer has shown more work")
 	case f.holds(condition.SlowLink):
