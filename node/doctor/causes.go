@@ -50,7 +50,7 @@ func (r Result) isSymptom() bool { return r.isCutOff || r.isFor(symptoms...) }
 
 // isEffect reports whether absent peers would explain a result. A node without peers gets no blocks while its miner waits.
 func (c *checker) isEffect(r Result) bool {
-	return r.isSymptom() || r.isFor(condition.NoNewBlocks, condition.MiningPaused) && c.status.Peers == 0 && c.status.MiningPaused != ""
+	return r.isSymptom() || r.isFor(condition.NoNewBlocks, condition.MiningPaused) && !c.hasNodes() && c.status.MiningPaused != ""
 }
 
 func (r Result) isFor(causes ...condition.Cause) bool {
@@ -87,7 +87,7 @@ func (c *checker) byCause(results []Result) []Result {
 	isExplained := false
 	for _, a := range slices.Concat(c.unreachedPeers(), c.silentValidators(), c.unconnectedValidators(effects)) {
 		replaced := filter(results, a.covers)
-		if c.status.Peers == 0 || slices.ContainsFunc(a.subjects, c.isValidator) {
+		if !c.hasNodes() || slices.ContainsFunc(a.subjects, c.isValidator) {
 			replaced = append(replaced, effects...)
 			isExplained = true
 		}
@@ -137,7 +137,7 @@ func (c *checker) consequence(effects []Result) Result {
 	isStalled := func(r Result) bool { return r.isFor(condition.ValidatorsMissing, condition.CutOff) }
 	line := note("as a result, this node reaches too few validators to know the last final block")
 	switch {
-	case c.status.Peers == 0:
+	case !c.hasNodes():
 		line = note("as a result, this node has no peers and is cut off")
 	case slices.ContainsFunc(effects, isStalled):
 		line = note("as a result, blocks cannot become final here; lp2pnode help recovery says what to do if validators are permanently lost")
@@ -230,7 +230,7 @@ func (c *checker) silentValidators() []absence {
 func (c *checker) unconnectedValidators(effects []Result) []absence {
 	lacksQuorum := slices.ContainsFunc(effects, func(r Result) bool { return r.isFor(condition.NoQuorum) })
 	away := filter(c.validators, func(v client.Validator) bool { return !v.Connected && v.Missing == "" && !c.isUnreached(v) })
-	if !lacksQuorum || len(away) == 0 || c.status.Peers == 0 {
+	if !lacksQuorum || len(away) == 0 || !c.hasNodes() {
 		return nil
 	}
 	ids, names := c.identify(away)

@@ -33,7 +33,7 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	}
 	for _, m := range c.discovery.Missing {
 		missing := note("%s; %s", m, m.Fix)
-		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
+		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && !c.hasNodes() {
 			missing = problem(m.Fix, "%s", m).as(condition.PeerUnreachable)
 		}
 		results = append(results, missing.about(cmp.Or(m.ID, m.Entry)))

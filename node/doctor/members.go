@@ -19,7 +19,7 @@ func (c *checker) readGroup(ctx context.Context) {
 		return // the member list needs the node's token, and other failures have their own checks
 	}
 	c.group = &g
-	c.removed = g.Including(c.self()).DescribeOwnRemoval(c.self().ID, c.status.Peers > 0)
+	c.removed = g.Including(c.self()).DescribeOwnRemoval(c.self().ID, c.hasNodes())
 }
 
 func (c *checker) self() client.MemberNode {
@@ -40,7 +40,7 @@ func (c *checker) checkRemnants(ctx context.Context) (results []Result) {
 		return c.warningsOf(condition.Removed, condition.MemberRemains)
 	}
 	founders := slices.Collect(maps.Keys(c.rules.Params.Validators))
-	for _, fault := range g.Faults(c.self(), c.status.Peers > 0, founders) {
+	for _, fault := range g.Faults(c.self(), c.hasNodes(), founders) {
 		results = append(results, reportedBy(fault, "%s", fault.Detail))
 	}
 	if c.removed != "" {
@@ -48,7 +48,7 @@ func (c *checker) checkRemnants(ctx context.Context) (results []Result) {
 	}
 	for _, r := range g.Remnants(founders) {
 		// A removed node keeps the last list that had it, so only a peer shows that it is still a member.
-		mayBeGone := r.Node == c.self().ID && c.status.Peers == 0
+		mayBeGone := r.Node == c.self().ID && !c.hasNodes()
 		if found, fix := g.Describe(r); !r.IsFault() && !mayBeGone {
 			results = append(results, ok("%s; %s", found, fix))
 		}

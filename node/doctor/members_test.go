@@ -27,8 +27,13 @@ func TestMemberWithoutPeersNeitherVouchesForItselfNorBlamesTheNetwork(t *testing
 		Validators:    &client.Validators{Validators: []client.Validator{{Address: "owner", Power: 1}}},
 		Members:       &client.Members{Owner: "owner", Members: []chain.Address{"owner", "self"}},
 	}
-	for peers, isConnected := range []bool{false, true} {
-		c := &checker{rules: &chain.Rules{}, api: client.New(api.URL), group: group, status: &client.Status{PeerID: "self", Peers: peers}}
+	for _, row := range []struct {
+		peers, readers int
+		isConnected    bool
+	}{{0, 0, false}, {1, 0, true}, {1, 1, false}, {2, 1, true}} {
+		peers, isConnected := row.peers, row.isConnected
+		status := &client.Status{PeerID: "self", Peers: peers, Readers: row.readers}
+		c := &checker{rules: &chain.Rules{}, api: client.New(api.URL), group: group, status: status}
 		if got := c.checkRemnants(t.Context()); (len(got) == 1) != isConnected {
 			t.Errorf("with %d peers, the check of the members gives %+v", peers, got)
 		}

@@ -176,10 +176,10 @@ func dialFixOn(system string, err error) string {
 }
 
 // checkLAN looks for nodes of this chain that announce themselves, unless the running node
-// has peers.
+// is connected to one.
 func (c *checker) checkLAN(ctx context.Context) []Result {
 	isOff := !c.cfg.Node.MDNS || c.discovery != nil && len(c.discovery.Interfaces) == 0
-	if isOff || c.status != nil && c.status.Peers > 0 {
+	if isOff || c.hasNodes() {
 		return nil
 	}
 	if list, _, _ := c.readMembers(); list != nil { // checkDirectory names a damaged list

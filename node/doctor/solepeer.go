@@ -26,9 +26,11 @@ func (c *checker) checkSolePeer(ctx context.Context) []Result {
 }
 
 // solePeer returns the id of a node's only direct peer, if a working validator lies behind that peer, and otherwise "".
-// A relayed connection does not count, because it ends with its relay.
+// A relayed connection does not count, because it ends with its relay, and neither does a reader.
 func solePeer(validators []client.Validator, peers []client.Peer) string {
-	direct := filter(peers, func(p client.Peer) bool { return p.State == client.PeerConnected && p.Transport != "relay" })
+	direct := filter(peers, func(p client.Peer) bool {
+		return p.State == client.PeerConnected && p.Transport != "relay" && !p.Reader
+	})
 	if len(direct) != 1 {
 		return ""
 	}

@@ -26,6 +26,7 @@ func TestValidatorBehindOnePeerGetsANote(t *testing.T) {
 	}{
 		"one peer":                 {[]client.Validator{own, hub, far}, client.Peer{State: client.PeerDisconnected}, true},
 		"another through a relay":  {[]client.Validator{own, hub, far}, client.Peer{State: client.PeerConnected, Transport: "relay"}, true},
+		"a reader":                 {[]client.Validator{own, hub, far}, client.Peer{State: client.PeerConnected, Reader: true}, true},
 		"two peers":                {[]client.Validator{own, hub, far}, client.Peer{State: client.PeerConnected}, false},
 		"a follower":               {[]client.Validator{hub, far}, client.Peer{}, false},
 		"only two validators":      {[]client.Validator{own, hub}, client.Peer{}, false},
