@@ -33,6 +33,9 @@
 
 #define SLOT(s, t) ((t)%16*32)(RING)
 #define MOVE VMOVDQA
+
+// The shared macros pass the name of a stream. This kernel has one stream, and its macros ignore that
+// name, so ONLY is a dummy argument that needs no definition.
 #define EACH(step) step(ONLY)
 #define ROUNDS(t, word, w, a, b, c, d, e, f, g, h) ROUND(ONLY, t, word, w, a, b, c, d, e, f, g, h)
 

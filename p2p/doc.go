@@ -23,9 +23,10 @@
 //   - Any other block is accepted. GossipSub relays it, and gossip.addLoop hands it to the ledger's AddBlocks.
 //
 // AddBlocks executes the transactions, and so checks the balances and nonces, before it stores a block in the
-// best chain. A block on a side branch is stored at once, and is executed only if that branch takes the lead. A
-// block that overspends is therefore relayed, but never enters the best chain. Relaying first keeps the time
-// for executing and storing a block out of each hop.
+// best chain. With proof of work, a block on a side branch is stored at once, and is executed only if that branch
+// takes the lead. Where validators take turns, such a block is executed at once too. A block that overspends is
+// therefore relayed, but never enters the best chain. Relaying first keeps the time for executing and storing a
+// block out of each hop.
 //
 // A libp2p program that knows only the topics is a guest. It stays out of GossipSub's router, and gets the blocks of
 // the best chain from package guests.

@@ -185,9 +185,10 @@ func (t *Tracker) Score(id peer.ID) float64 {
 
 // GossipScore returns the parameters of GossipSub's peer score for these topics.
 //
-// The score is Score plus what GossipSub counts itself. An honest peer never goes below
-// 0: it is slow at worst, which costs nothing, and may share its address with others. A
-// peer below 0 gets no blocks at once (it is not in the mesh), below -50 no
+// The score is Score plus what GossipSub counts itself. It costs an honest peer nothing to be
+// slow, or to share its address with others. Such a peer can still fall below 0 for some
+// seconds, because GossipSub blames it if an overloaded node drops a message that the node has
+// requested. A peer below 0 gets no blocks at once (it is not in the mesh), below -50 no
 // announcements, and below -200 nothing that it sends is read.
 func (t *Tracker) GossipScore(topics ...string) (*pubsub.PeerScoreParams, *pubsub.PeerScoreThresholds) {
 	const maxScore = 20 // so that no peer saves up for a bad message
