@@ -56,9 +56,11 @@ type DB struct {
 	files   *databaseFS // what Pebble uses
 	damage  damage
 	running atomic.Bool // pebble.Open has returned
-	stalled atomic.Bool // a write waits for a compaction
+	stalled atomic.Bool // a write waits for a flush or a compaction
 	mended  atomic.Bool // Open has restored the manifest from its mirror
 	copies  sync.Map    // for the path of each running Copy, its *checkpoint
+
+	stallDepth int // writes wait for a compaction while so many tables of level 0 overlap
 
 	scrubbed atomic.Pointer[time.Time] // when Scrub last found no damage in all tables, or nil
 }
@@ -80,12 +82,15 @@ func Open(disk vfs.FS, path string, options Options) (*DB, error) {
 func (d *DB) open() error {
 	d.damage.reset()
 	d.running.Store(false)
+	d.files.currentLog.Store(nil) // After Replace, another log may have its name.
 	if !d.options.Create {
 		if err := d.checkFiles(); err != nil {
 			return Classify(err)
 		}
 	}
 	options := d.pebbleOptions()
+	options.EnsureDefaults()
+	d.stallDepth = options.L0StopWritesThreshold
 	opened := make(chan *pebble.DB, 1)
 	err := d.Run(func() error {
 		db, err := pebble.Open(d.path, options)

@@ -125,18 +125,12 @@ func (d *DB) events() *pebble.EventListener {
 			_ = d.note(Damaged("%s: %s", info.Path, firstLine(info.Details)))
 		},
 		WALCreated: func(info pebble.WALCreateInfo) { d.stopIf(info.Err) },
-		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			d.stalled.Store(strings.HasPrefix(info.Reason, "L0"))
+		WriteStallBegin: func(pebble.WriteStallBeginInfo) {
+			d.stalled.Store(true)
 			d.failEndlessStall()
 		},
+		FlushEnd:      func(pebble.FlushInfo) { d.failEndlessStall() },
 		WriteStallEnd: func() { d.stalled.Store(false) },
-	}
-}
-
-// failEndlessStall fails a write that waits for a compaction which damage has stopped. Either can come first.
-func (d *DB) failEndlessStall() {
-	if d.stalled.Load() && d.damage.stopsCompactions.Load() {
-		_ = d.Fail(fmt.Errorf("no more writes fit until the next start, because of %w", d.Damage()))
 	}
 }
 

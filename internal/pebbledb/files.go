@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -21,7 +22,8 @@ type databaseFS struct {
 	vfs.FS
 	db *DB
 
-	manifests sync.Mutex // held while a manifest and its mirror are written or compared
+	manifests  sync.Mutex              // held while a manifest and its mirror are written or compared
+	currentLog atomic.Pointer[logFile] // the last one that was begun since the database was opened, or nil
 
 	mu       sync.Mutex
 	obsolete []string // could not be removed yet, because they were in use; guarded by mu
@@ -60,7 +62,7 @@ func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 	case d.is(path, manifestPrefix):
 		return d.mirror(f, path, c)
 	case d.is(path, "") && strings.HasSuffix(path, ".log"):
-		return &criticalFile{f, &d.db.faults}, nil
+		return d.beginLog(f, path), nil
 	}
 	return f, nil
 }
@@ -74,6 +76,8 @@ func (d *databaseFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error)
 		return vfs.NewMemFile(nil), nil
 	case strings.HasSuffix(path, ".sst"):
 		return d.openTable(path, opts...)
+	case strings.HasSuffix(path, ".log"):
+		return d.openLog(path, opts...)
 	}
 	return d.FS.Open(path, opts...)
 }
@@ -86,10 +90,10 @@ func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vf
 		_ = d.Remove(from) // it is gone if only opening it has failed
 		return d.Create(to, c)
 	}
-	if err == nil {
-		f = &criticalFile{f, &d.db.faults}
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	return d.beginLog(f, to), nil
 }
 
 func (d *databaseFS) OpenDir(path string) (vfs.File, error) {
