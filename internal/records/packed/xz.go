@@ -6,15 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/ulikunitz/xz/lzma"
 )
 
-var errWindow = errors.New("the dictionary is too large")
-
-// xzFrames passes a file of xz on unchanged, and follows its structure on the way. It makes up for two
-// gaps in the decoder, which allocates a dictionary of any size that a block asks for, and takes a file
-// that is cut between two blocks for complete. The decoder still checks all fields and checksums.
+// xzFrames passes a file of xz on unchanged, and follows its structure on the way. The decoder alone would
+// take a file that is cut between two blocks for complete, and its error for a further filter would look like
+// damage. It still checks all fields and checksums.
 type xzFrames struct {
 	file *bufio.Reader
 	next func() (int, error) // returns the size of the part that comes next, and sets next for the one after it
@@ -89,29 +85,11 @@ func (x *xzFrames) blockHeader() (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	if furtherFilters := header[1] & 3; furtherFilters > 0 { // beside LZMA2
+		return 0, fmt.Errorf("the xz file has a filter that %w: unpack it first", ErrUnreadable)
+	}
 	x.next = x.chunk
-	return len(header), checkFilter(header)
-}
-
-// checkFilter returns an error unless a block has only the filter LZMA2, with a dictionary within maxWindow.
-func checkFilter(header []byte) error {
-	const lzma2 = 0x21
-	flags, rest := header[1], header[2:]
-	for _, hasSize := range []byte{flags & 0x40, flags & 0x80} {
-		if _, n := binary.Uvarint(rest); hasSize != 0 {
-			rest = rest[max(n, 0):]
-		}
-	}
-	if flags&3 != 0 {
-		return fmt.Errorf("the xz file has a filter that %w: unpack it first", ErrUnreadable)
-	} else if len(rest) < 3 || rest[0] != lzma2 || rest[1] != 1 {
-		return ErrDamaged
-	}
-	size, err := lzma.DecodeDictCap(rest[2])
-	if size > maxWindow {
-		return errWindow
-	}
-	return err
+	return len(header), nil
 }
 
 // chunk is a chunk of LZMA2, or the end of a block. At least five bytes follow either.
