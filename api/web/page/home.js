@@ -16,6 +16,7 @@ let field;
 export async function show(app, main, [part, text = ""], signal) {
   if (part === "find") return showHash(app, main, readHash(text) || text);
   const own = field ??= new Field(app);
+  own.writer.dropAnsweredOffer();
   const newest = newestRecords(app, signal);
   if (part === "search") {
     newest.search(text);

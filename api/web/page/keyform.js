@@ -1,7 +1,7 @@
 // The form that gives this browser a key.
 
 import { h, setText } from "./dom.js";
-import { containsKey, exportKey, forgetUnsaved, isUnsaved, makeKey, readKey, storedKey, storeKey } from "./keys.js";
+import { containsKey, exportKey, forgetUnsaved, importKey, isUnsaved, makeKey, readKey } from "./keys.js";
 import { saveAs } from "./ui.js";
 
 /**
@@ -58,32 +58,25 @@ export function refuseMisplacedKeys() {
 }
 
 /**
- * Lets the user create or import a key, and then calls redraw.
- * @param {() => void} redraw @param {string} [why] the user needs a key
+ * Lets the user create or import a key. The view learns of that key through watchKey.
+ * @param {string} [why] the user needs a key
  */
-export function keyForm(redraw, why = "You need a key to sign with.") {
+export function keyForm(why = "You need a key to sign with.") {
   const message = h("p", { class: "error", role: "alert", hidden: true });
   const text = /** @type {HTMLInputElement} */ (h("input", { type: "password", id: "importkey", autocomplete: "off" }));
   return h("div", {},
     h("p", {}, why),
     h("p", { class: "about" },
       "Your browser stores the key, and never sends it to the node. Everybody who uses this browser profile can use it."),
-    h("p", {},
-      h("button", {
-        type: "button", id: "makekey", class: "primary",
-        click: () => {
-          if (storedKey() === null) makeKey(); // another tab may have been faster
-          redraw();
-        },
-      }, "Create a key")),
+    h("p", {}, h("button", { type: "button", id: "makekey", class: "primary", click: makeKey }, "Create a key")),
     h("details", {},
       h("summary", {}, "Import a key from the command line"),
       h("form", {
         submit: (/** @type {Event} */ e) => {
           e.preventDefault();
           try {
-            storeKey(readKey(text.value));
-            redraw();
+            importKey(readKey(text.value), () => window.confirm(
+              "This browser has another key by now. Replace it? Without an exported copy, nobody can use its account again."));
           } catch (error) {
             message.hidden = false;
             setText(message, /** @type {Error} */ (error).message);

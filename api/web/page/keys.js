@@ -73,18 +73,51 @@ export function exportKey(key) {
   return toBase64(concat(LIBP2P, key.seed, key.public));
 }
 
-/** Creates and stores a new key. */
+/** Creates and stores a new key, unless the browser has one. Another tab may have been faster. */
 export function makeKey() {
-  const key = keyOfSeed(crypto.getRandomValues(new Uint8Array(32)));
-  storeKey(key);
-  localStorage.setItem(UNSAVED, key.address);
-  return key;
+  if (!hasKey()) {
+    const key = keyOfSeed(crypto.getRandomValues(new Uint8Array(32)));
+    localStorage.setItem(UNSAVED, key.address); // first, so that other tabs see it together with the key
+    storeKey(key);
+  }
+  tellWatchers();
+}
+
+/**
+ * Stores a key. If the browser has another one, it does so only if mayReplace agrees.
+ * @param {Key} key @param {() => boolean} mayReplace
+ */
+export function importKey(key, mayReplace) {
+  const hasOther = hasKey() && localStorage.getItem(NAME) !== exportKey(key);
+  if (!hasOther || mayReplace()) storeKey(key);
+  tellWatchers();
 }
 
 /** @param {Key} key */
-export function storeKey(key) {
+function storeKey(key) {
   localStorage.setItem(NAME, exportKey(key));
   askToPersist();
+}
+
+/** A browser sends the event storage only to the other tabs, so this tab needs an event of its own. */
+function tellWatchers() {
+  window.dispatchEvent(new Event(NAME));
+}
+
+/**
+ * Calls changed whenever this tab or another one has created, replaced or deleted the key.
+ * @param {() => void} changed @param {AbortSignal} [signal] ends the calls
+ */
+export function watchKey(changed, signal) {
+  let known = localStorage.getItem(NAME);
+  const compare = () => {
+    const now = localStorage.getItem(NAME);
+    if (now === known) return;
+    known = now;
+    changed();
+  };
+  // A page that returns from the browser's history has missed the other events.
+  for (const kind of [NAME, "storage", "pageshow"]) window.addEventListener(kind, compare, { signal });
 }
 
 let askedToPersist = false;
@@ -115,6 +148,7 @@ export function forgetUnsaved() {
 export function deleteKey() {
   localStorage.removeItem(NAME);
   forgetUnsaved();
+  tellWatchers();
 }
 
 /** Reports whether the browser has stored a key, even a damaged one. */
@@ -129,6 +163,15 @@ export function hasKey() {
 export function storedKey() {
   const text = localStorage.getItem(NAME);
   return text === null ? null : readKey(text);
+}
+
+/** Returns the address of the stored key, or "" if there is none or it is damaged. */
+export function ownAddress() {
+  try {
+    return storedKey()?.address ?? "";
+  } catch {
+    return "";
+  }
 }
 
 /**

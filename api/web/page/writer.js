@@ -3,7 +3,7 @@
 import { admission } from "./admission.js";
 import { fill, h } from "./dom.js";
 import { exportOffer, keyForm, saveKey } from "./keyform.js";
-import { deleteKey, storedKey } from "./keys.js";
+import { deleteKey, isUnsaved, storedKey, watchKey } from "./keys.js";
 import { traits } from "./traits.js";
 import { accountLink } from "./ui.js";
 
@@ -20,7 +20,12 @@ export class WriterPanel {
     this.element = h("section", { id: "writer", "aria-label": "Your key", tabindex: "-1" });
     this.draw();
     this.changed = changed;
-    window.addEventListener("storage", () => { if (storedKey()?.address !== this.key?.address) this.draw(); });
+    watchKey(() => this.draw());
+  }
+
+  /** Removes the offer to export a new key if the user has answered it in another view. */
+  dropAnsweredOffer() {
+    if (this.key && !isUnsaved(this.key)) this.element.querySelector("#keyoffer")?.remove();
   }
 
   /** @param {boolean} mayWrite @param {string} [organisation] */
@@ -40,7 +45,7 @@ export class WriterPanel {
       this.element.className = "ready";
       fill(this.element, key && this.keyInfo(key));
     } else if (key === null) {
-      fill(this.element, h("h2", {}, "Do you want to record?"), keyForm(() => this.draw(), traits.organisations
+      fill(this.element, h("h2", {}, "Do you want to record?"), keyForm(traits.organisations
         ? "Everybody here can check documents. To record them, you create a key, and your organisation admits it once." : undefined));
     } else {
       if (traits.organisations) this.element.className = "ready"; // most keys are admitted, so the page does not jump
@@ -64,9 +69,7 @@ export class WriterPanel {
         h("button", {
           type: "button", class: "small",
           click: () => {
-            if (!window.confirm("Delete the key? Without an exported copy, nobody can use this account again.")) return;
-            deleteKey();
-            this.draw();
+            if (window.confirm("Delete the key? Without an exported copy, nobody can use this account again.")) deleteKey();
           },
         }, "Delete key")));
   }
