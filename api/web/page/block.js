@@ -4,14 +4,17 @@ import { get, getBytes, NOT_YET } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
 import { canonical, decode } from "./canonical.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
+import { contentOf, reasonOf, unpaidNote } from "./dropped.js";
 import { mayArrive, STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { readHash, trimValue } from "./input.js";
+import { ownAddress } from "./keys.js";
 import { leafHash, merkleRoot, TreeBuilder } from "./merkle.js";
 import { minerName, nodeNames, watchNodes } from "./names.js";
 import { orderOf } from "./orders.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import { senderLink, sendersOf, stolenTag, transactionTable, txSummary } from "./senders.js";
+import { howToFill } from "./stranded.js";
 import { ifMined, traits } from "./traits.js";
 import {
   accountLink, blockLink, copyable, errorMessage, fact, glyph, hasReceipt, historyLink, minerLink, pagedList, notA,
@@ -222,6 +225,15 @@ async function revertedFrom(id, signal) {
   return null;
 }
 
+/**
+ * Returns the transaction at a place in a block, which may be on a side branch.
+ * @param {import("./api.js").Location} at @param {AbortSignal} signal @returns {Promise<Transaction | undefined>}
+ */
+async function transactionAt({ block, index }, signal) {
+  const found = await get("/v1/blocks/" + block, signal).catch(() => null); // The view is useful without it.
+  return found?.transactions[index];
+}
+
 /** @type {import("./main.js").View} */
 export async function showTransaction(app, main, args, signal) {
   const { live } = app;
@@ -237,23 +249,27 @@ export async function showTransaction(app, main, args, signal) {
     h("p", {}, copyable(id)),
     state, progressBar.element, actions, rest);
   let drawn = false;
-  let awaited = false; // the node is behind, and may catch up without a new block
+  let isInBlock = false; // Otherwise its state can change without a new block.
   /** @type {string | undefined} the state when revertedFrom was last called */
   let seen;
   /** @type {Awaited<ReturnType<typeof revertedFrom>>} */
   let was = null;
+  /** @type {Transaction | undefined} */
+  let tx;
   const draw = async () => {
     /** @type {import("./api.js").TxStatus} */
     const st = await get("/v1/transactions/" + encodeURIComponent(id), signal);
-    awaited = mayArrive(st);
-    if (awaited) return update(state, h("b", { class: "state pending", "data-behind": st.behind_code }, "not yet"), " ", NOT_YET);
+    isInBlock = st.included !== undefined;
+    if (mayArrive(st)) return update(state, h("b", { class: "state pending", "data-behind": st.behind_code }, "not yet"), " ", NOT_YET);
     const at = st.included;
     if (st.state !== seen) was = at ? null : await revertedFrom(id, signal);
     seen = st.state;
     const [header] = at ? await get(`/v1/headers?from=${at.height}&limit=1`, signal) : [];
-    if (st.transaction) {
-      const sender = (await sendersOf([st.transaction]))[st.transaction.from];
-      update(from, senderLink(st.transaction.from, sender?.organisation, me), stolenTag(sender, at?.height));
+    tx = contentOf(st) ?? tx;
+    if (!tx && was) tx = await transactionAt(was, signal);
+    if (tx) {
+      const sender = (await sendersOf([tx]))[tx.from];
+      update(from, senderLink(tx.from, sender?.organisation, me), stolenTag(sender, at?.height));
     }
     update(state,
       h("b", { class: "state " + st.state }, st.state),
@@ -264,7 +280,8 @@ export async function showTransaction(app, main, args, signal) {
         ", until this node switched to another branch on ",
         zoned(was.at), ".",
       ],
-      st.detail && ` ${st.detail}.`,
+      reasonOf(st),
+      unpaidNote(st, tx),
       st.replaced_by && h("span", {}, " Replacement: ", txLink(st.replaced_by)));
     progressBar.draw(st, live.status?.final !== undefined);
     const ready = at && hasReceipt(at, live.status);
@@ -272,14 +289,14 @@ export async function showTransaction(app, main, args, signal) {
       ready && h("a", { class: "button", href: "#/receipt/" + id }, "Receipt"),
       at && !ready && h("span", { class: "about" },
         `It gets a receipt ${live.status?.final ? "when a later block is final" : "with the next block"}.`));
-    if (st.transaction && !drawn) {
+    if (tx && !drawn) {
       drawn = true;
-      const tx = st.transaction;
+      const content = tx;
       const genesis = live.status ? live.status.genesis : "";
       fill(rest,
         checks(transactionID(tx).then((got) => [
           finding(got === id, "the transaction hashes to its id"),
-          finding(signatureIsValid(tx, genesis), "the signature is valid for this chain"),
+          finding(signatureIsValid(content, genesis), "the signature is valid for this chain"),
         ])),
         section("What it says", "", transactionFacts(tx, from, me)));
     }
@@ -287,7 +304,7 @@ export async function showTransaction(app, main, args, signal) {
   await draw();
   const redraw = throttled(250, () => { if (!signal.aborted) draw().catch(() => {}); });
   for (const kind of ["block", "revert", "final"]) live.on(kind, redraw, signal);
-  live.on("status", () => { if (awaited) redraw(); }, signal);
+  live.on("status", () => { if (!isInBlock) redraw(); }, signal);
 }
 
 /**
@@ -322,9 +339,11 @@ function transactionFacts(tx, from, me) {
  * Says where a transaction is in the pool or in the chain.
  * @param {import("./api.js").TxStatus} st @param {boolean} validators whether the chain has them
  */
-function position({ pending, included: at }, validators) {
+function position({ pending, included: at, transaction }, validators) {
   const mined = ifMined("mined", "included");
-  if (pending?.waiting) return `It cannot be ${mined} yet: an earlier transaction of its sender is missing.`;
+  if (pending?.waiting) {
+    return `It cannot be ${mined} yet: an earlier transaction of its sender is missing. ${howToFill(transaction?.from === ownAddress())}`;
+  }
   if (pending?.position === 0) return `It is the next to be ${mined}.`;
   if (pending) return `${plural(pending.position, "transaction")} would be ${mined} before it.`;
   if (!at) return null;
@@ -352,7 +371,8 @@ export async function showPool(app, main, _args, signal) {
         pool.count > 100 && " The first 100:"),
       (pool.gaps ?? []).map((/** @type {{from: string, nonce: number, stranded: number, fix: string}} */ gap) =>
         h("p", { class: "caution note" }, `Nonce ${gap.nonce} of `, senderLink(gap.from),
-          ` is missing, which holds up ${plural(gap.stranded, "transaction")}; ${gap.fix}`)),
+          ` is missing, which holds up ${plural(gap.stranded, "transaction")}; ${gap.fix}`,
+          gap.from === ownAddress() && [h("br"), "This browser has that key, so you need no command. ", howToFill(true)])),
       pool.count > 0 && transactionTable("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
         pool.transactions.map((/** @type {any} */ e) => [
           h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")),

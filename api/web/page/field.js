@@ -240,7 +240,7 @@ export class Field {
     const { connected, status, validators } = this.app.live;
     const cause = connected && status && impactOf(status, validators).cause;
     const words = cause ? `Waiting, because ${cause}. It will be completed automatically, so you need not record it again.` : "";
-    for (const row of this.rows) setText(row.delay, row.state === "sending" ? words : "");
+    for (const row of this.rows) setText(row.delay, row.state === "sending" && !row.isStranded ? words : "");
   }
 
   /** Gives each receipt its verdicts, when all that the user has given is read. */

@@ -2,6 +2,7 @@
 
 import { get } from "./api.js";
 import { h, withoutBidi, setText, throttled, update } from "./dom.js";
+import { contentOf, reasonOf, unpaidNote } from "./dropped.js";
 import { count, plural, short, summary } from "./format.js";
 
 /** @typedef {import("./api.js").TxStatus} TxStatus */
@@ -13,7 +14,7 @@ export const STATES = /** @type {Record<string, string>} */ ({
   pending: "is waiting for a block.",
   included: "is on the best chain.",
   replaced: "was replaced by another transaction with the same sender and nonce.",
-  expired: "left the mempool before a block included it.",
+  expired: "was dropped from the mempool, and is in no block of the best chain.",
   unknown: "is unknown to this node.",
 });
 
@@ -101,26 +102,48 @@ function notify(text, id) {
 }
 
 /**
- * Shows a notice in every view with the outcome of the followed transactions.
+ * Shows a notice in every view with the outcome of the followed transactions. If that outcome changes while its notice
+ * is open, the notice goes away, and the transaction is followed again.
  * @param {import("./live.js").Live} live @param {Element} before the notices come after this element
  */
 export function watchFollowed(live, before) {
   const notices = h("div", { id: "followed", role: "status" });
   before.after(notices);
+  /** @type {Map<string, {text: string, notice: HTMLElement}>} those that a later block or a reorg can make false, by id */
+  const revocable = new Map();
+  const withdraw = (/** @type {string} */ id) => {
+    revocable.get(id)?.notice.remove();
+    revocable.delete(id);
+  };
+  const show = (/** @type {TxStatus} */ st, /** @type {string} */ text) => {
+    const close = () => {
+      notice.remove();
+      revocable.delete(st.id);
+    };
+    const notice = h("p", { class: st.included ? "valid" : "invalid" },
+      text, reasonOf(st), unpaidNote(st, contentOf(st)), " ",
+      h("a", { href: "#/tx/" + st.id }, "Show it"),
+      " ",
+      h("button", { type: "button", class: "small", click: close }, "Close"));
+    withdraw(st.id);
+    if (!st.included?.final) revocable.set(st.id, { text, notice });
+    notices.append(notice);
+    notify(text, st.id);
+  };
   const check = throttled(500, async () => {
-    for (const id of followed()) {
+    for (const id of new Set([...followed(), ...revocable.keys()])) {
       /** @type {TxStatus | null} */
       const st = await get("/v1/transactions/" + id).catch(() => null); // the next block asks again
-      const text = st && outcome(st, live.status?.final !== undefined);
-      if (!st || !text || !followed().includes(id)) continue;
+      if (!st) continue;
+      contentOf(st); // for a later notice
+      const text = outcome(st, live.status?.final !== undefined);
+      if (revocable.has(id) && revocable.get(id)?.text !== text) {
+        withdraw(id);
+        follow(id);
+      }
+      if (!text || !followed().includes(id)) continue;
       unfollow(id);
-      const notice = h("p", { class: st.included ? "valid" : "invalid" },
-        text, " ",
-        h("a", { href: "#/tx/" + id }, "Show it"),
-        " ",
-        h("button", { type: "button", class: "small", click: () => notice.remove() }, "Close"));
-      notices.append(notice);
-      notify(text, id);
+      show(st, text);
     }
   });
   for (const kind of ["block", "final", "status"]) live.addEventListener(kind, check);

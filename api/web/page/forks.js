@@ -2,7 +2,7 @@
 // reorgs.
 
 import { get } from "./api.js";
-import { fill, h, s, setText, throttled, update } from "./dom.js";
+import { fill, h, refresher, s, setText, throttled, update } from "./dom.js";
 import { clock, count, duration, origin, plural, rough } from "./format.js";
 import { minerName, nodeLabel, nodeNames, watchNodes } from "./names.js";
 import { blocksNearTip } from "./neartip.js";
@@ -18,7 +18,10 @@ import { blockLink, finalTag, section, txLink } from "./ui.js";
 const DEPTH = 30;
 const LANE = 22;
 
-/** @type {import("./main.js").View} */
+/**
+ * The arguments are the highest height of the tree, and the number of a reorg to which the view scrolls.
+ * @type {import("./main.js").View}
+ */
 export async function show(app, main, args, signal) {
   const { live } = app;
   const to = args[0] === undefined ? null : Number(args[0]);
@@ -110,13 +113,16 @@ export async function show(app, main, args, signal) {
   };
   slider.addEventListener("input", () => { slider.dataset.at = String(times[Number(slider.value)]); });
 
-  const listReorgs = reorgList(reorgs, (id) => nodeLabel(id, names), signal);
+  const listReorgs = reorgList(reorgs, (id) => nodeLabel(id, names), live, signal);
   const drawReorgs = async () => { latestReorgs = await listReorgs(); };
   await Promise.all([load(), watchNodes(live, signal, (nodes) => {
     names = nodeNames(nodes);
     redraw();
   })]);
   await drawReorgs();
+  const asked = [...reorgs.children].find((e) => e.getAttribute("data-number") === args[1]);
+  asked?.setAttribute("open", "");
+  asked?.setAttribute("data-target", "");
   const reload = throttled(ifMined(400, 1000), () => { if (!signal.aborted) load().catch(() => {}); });
   live.on("block", reload, signal);
   live.on("final", reload, signal);
@@ -196,9 +202,10 @@ function blockItem(r, status, names) {
 
 /**
  * Returns a function that draws the latest reorgs into an element, and returns them.
- * @param {HTMLElement} reorgs @param {(id: string) => string} label names a peer @param {AbortSignal} signal
+ * @param {HTMLElement} reorgs @param {(id: string) => string} label names a peer
+ * @param {import("./live.js").Live} live @param {AbortSignal} signal
  */
-function reorgList(reorgs, label, signal) {
+function reorgList(reorgs, label, live, signal) {
   /** @type {Map<number, HTMLElement>} those that are shown, which may be open */
   const shownReorgs = new Map();
   return async () => {
@@ -210,7 +217,7 @@ function reorgList(reorgs, label, signal) {
       return all;
     }
     for (const [i, r] of all.entries()) {
-      if (!shownReorgs.has(r.number)) shownReorgs.set(r.number, await reorgDetails(r, i === 0, label, signal));
+      if (!shownReorgs.has(r.number)) shownReorgs.set(r.number, await reorgDetails(r, i === 0, label, live, signal));
     }
     const wanted = all.map((r) => /** @type {HTMLElement} */ (shownReorgs.get(r.number)));
     if (wanted.some((e, i) => e !== reorgs.children[i])) fill(reorgs, wanted);
@@ -230,20 +237,26 @@ function branchLinks({ length, blocks = [] }) {
 }
 
 /**
- * Returns one reorg. Its details are fetched when they are opened.
+ * Returns one reorg. Its details are fetched when they are opened, and follow its transactions while they are open.
  * @param {Reorg} r
  * @param {boolean} open
  * @param {(id: string) => string} label names a peer
- * @param {AbortSignal} signal
+ * @param {import("./live.js").Live} live @param {AbortSignal} signal
  */
-async function reorgDetails(r, open, label, signal) {
+async function reorgDetails(r, open, label, live, signal) {
   const body = h("div", {});
-  const more = async () => {
-    if (body.childElementCount > 0) return;
+  let isStale = true;
+  let mayMove = false; // A reverted transaction is in no block, so its state can change at any time.
+  const read = async () => {
+    isStale = false;
     /** @type {Reorg} */
-    const full = await get("/v1/reorgs/" + r.number, signal);
+    const full = await get("/v1/reorgs/" + r.number, signal).catch((error) => {
+      isStale = true;
+      throw error;
+    });
     const list = full.transactions || [];
-    fill(body,
+    mayMove = list.some((m) => m.state !== "included");
+    update(body,
       h("p", {}, h("a", { href: `#/forks/${full.new.tip.height}` }, "Show these blocks in the tree")),
       h("h4", {}, "Reverted blocks"),
       h("p", { class: "run side" }, branchLinks(full.old)),
@@ -251,12 +264,18 @@ async function reorgDetails(r, open, label, signal) {
       h("p", { class: "run best" }, branchLinks(full.new)),
       h("p", {}, transactionSummary(list, full.old)),
       list.length > 0 && h("ul", { class: "moved" },
-        list.slice(0, 50).map((m) => h("li", {}, txLink(m.id), " ", transactionMove(m)))),
+        list.slice(0, 50).map((m) => h("li", { "data-key": m.id }, txLink(m.id), " ", transactionMove(m)))),
       list.length > 50 && h("p", { class: "quiet" }, "Only the first 50 are listed."));
   };
-  const details = h("details", { class: "reorg", open, toggle: () => { more().catch(() => {}); } },
+  const needsReading = () => details.parentElement !== null && details.hasAttribute("open") && (isStale || mayMove);
+  const readSoon = refresher(1000, signal, async () => { if (needsReading()) await read(); });
+  const refresh = () => { if (needsReading()) readSoon(); };
+  /** @type {HTMLElement} */
+  const details = h("details", { class: "reorg", open, tabindex: "-1", "data-number": r.number, toggle: refresh },
     h("summary", {}, `${clock(r.at)}: ${plural(r.old.length, "block")} reverted, ${count(r.new.length)} added`),
     describe(r, label).map((t) => h("p", {}, t)), body);
-  if (open) await more();
+  live.on("revert", () => { isStale = true; }, signal); // Only a further reorg moves a transaction out of a block.
+  for (const kind of ["block", "revert", "status"]) live.on(kind, refresh, signal);
+  if (open) await read();
   return details;
 }

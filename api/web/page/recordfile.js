@@ -94,7 +94,14 @@ export async function settleAll(row, sender, placed) {
   row.spare = false;
   row.say("sending", "Recording…");
   window.addEventListener("hashchange", () => follow(placed[0].id), { signal: done.signal });
-  const report = (/** @type {string} */ words) => { if (!done.signal.aborted) setText(row.words, words); };
+  /** @type {import("./sender.js").Report} */
+  const report = (words, isStranded = false) => {
+    if (done.signal.aborted) return;
+    setText(row.words, words);
+    if (row.isStranded === isStranded) return;
+    row.isStranded = isStranded;
+    row.changed(row);
+  };
   const all = await Promise.all(placed.map((p, i) => sender.settle(p, i === 0 ? report : () => {}))).finally(() => done.abort());
   for (const { order } of all) if (!order.archive) await sender.end(order); // an archive ends when its receipt is saved
   return all[0];

@@ -33,6 +33,7 @@ export class Row {
     this.content = null;
     this.spare = true; // see pairing.js, also for the next field
     this.drop = 0;
+    this.isStranded = false; // its record is behind a missing nonce, so the end of an outage does not complete it
     this.sorted = false; // its first work has ended
     this.about = h("span", { class: "quiet" }, about);
     this.close = actionButton("small close", "Cancel", () => this.cancel());

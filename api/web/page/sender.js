@@ -9,7 +9,7 @@ import { sign, sizeOf } from "./keys.js";
 import { nextChange, ownRecord, settledHeight } from "./lookup.js";
 import { withEntries } from "./outbox.js";
 import { portableSha256 } from "./sha256.js";
-import { confirmRelease } from "./stranded.js";
+import { confirmRelease, howToFill } from "./stranded.js";
 
 /**
  * @typedef {import("./outbox.js").Order} Order
@@ -17,7 +17,7 @@ import { confirmRelease } from "./stranded.js";
  * @typedef {import("./api.js").Account} Account
  * @typedef {{id: string, data: string, nonce: number}} Earlier a transaction of the key that the node has
  * @typedef {{id: string, order: Order, entry?: Entry, raw?: string}} Placed without an entry, the node had it already
- * @typedef {(words: string) => void} Report
+ * @typedef {(words: string, isStranded?: boolean) => void} Report a stranded record waits for its user
  */
 
 const MAX_FEE_PER_BYTE = 10;
@@ -184,8 +184,9 @@ export class Sender {
       if (included && included.height <= settledHeight(status)) return true;
       if (!included && !pending && !placed.entry) return false;
       if (!included && !taken && (!pending || pending.waiting)) await this.submit(placed, account);
-      report(included ? `It is in block ${count(included.height)}, which is not ${status.final ? "final" : "settled"} yet.`
-        : "It is waiting for a block.");
+      if (included) report(`It is in block ${count(included.height)}, which is not ${status.final ? "final" : "settled"} yet.`);
+      else if (pending?.waiting) report(`No block can take it yet, because an earlier transaction of your key is missing. ${howToFill(true)}`, true);
+      else report("It is waiting for a block.");
       return undefined;
     });
     return settled ? placed : this.settle(await this.place(placed.order, report, undefined, placed.entry?.nonce), report);

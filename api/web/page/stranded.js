@@ -1,6 +1,14 @@
-// Asks before a transaction releases payments that are stranded behind a missing nonce.
+// Transactions that are stranded behind a missing nonce: what fills that gap, and the question before it releases payments.
 
 import { plural } from "./format.js";
+
+/**
+ * Says what fills a gap in the nonces of a key.
+ * @param {boolean} isOwn whether this browser has that key
+ */
+export function howToFill(isOwn) {
+  return `${isOwn ? "Your" : "The sender’s"} next record or payment fills that gap. If several nonces are missing, each new transaction fills one.`;
+}
 
 let accepted = ""; // the question to which the user has last agreed
 

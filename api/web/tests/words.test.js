@@ -228,7 +228,7 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
   assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "unknown", behind_code: "catching_up" }), true), "");
   assert.equal(outcome(included(6), false), "The record “a text” has 6 confirmations.");
   assert.equal(outcome(included(2, true), true), "The record “a text” is final.");
-  assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the mempool before a block included it.");
+  assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab was dropped from the mempool, and is in no block of the best chain.");
 });
 
 test("a record names its file, also if it has the content", () => {
