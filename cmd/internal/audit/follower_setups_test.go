@@ -38,21 +38,9 @@ const (
 
 // ordinarySetups imitates the programs whose logs users follow by a pattern.
 var ordinarySetups = []rotation{
-	renamedWithinItsDay("Python with a dated name", func(d *disk, name string) {
-		d.shiftParts(name)
-		d.replace(name + ".1")
-	}),
-	renamedWithinItsDay("logrotate with a dated name", func(d *disk, name string) {
-		d.shiftParts(name)
-		d.pack(d.replace(name+".1"), true)
-	}),
-	renamedWithinItsDay("logrotate with a dated name and delaycompress", func(d *disk, name string) {
-		for _, f := range d.partsOf(name) {
-			d.pack(f, true)
-		}
-		d.shiftParts(name)
-		d.replace(name + ".1")
-	}),
+	renamedWithinItsDay("Python with a dated name", shiftAndRename),
+	renamedWithinItsDay("logrotate with a dated name", shiftAndCompress),
+	renamedWithinItsDay("logrotate with a dated name and delaycompress", shiftAndCompressLater),
 
 	renamedFrom("timberjack", "events.log", "events*.log", func(d *disk) string {
 		return d.now().Format("events-2006-01-02T15-04-05.000-size.log")
@@ -89,6 +77,26 @@ var ordinarySetups = []rotation{
 	limitedInAudits(limitOfAudits, rotation{name: "winston by size", dated: "web.log", followed: "web*.log", interval: thriceADay, rotate: func(d *disk) {
 		d.create(fmt.Sprintf("web%d.log", len(d.files)))
 	}}),
+
+	renamedWithinItsDirectory("logrotate in a dated directory", shiftAndCompress),
+	renamedWithinItsDirectory("logrotate in a dated directory with delaycompress", shiftAndCompressLater),
+}
+
+func shiftAndRename(d *disk, name string) {
+	d.shiftParts(name)
+	d.replace(name + ".1")
+}
+
+func shiftAndCompress(d *disk, name string) {
+	d.shiftParts(name)
+	d.pack(d.replace(name+".1"), true)
+}
+
+func shiftAndCompressLater(d *disk, name string) {
+	for _, f := range d.partsOf(name) {
+		d.pack(f, true)
+	}
+	shiftAndRename(d, name)
 }
 
 func limited(limit string, s rotation) rotation {
@@ -130,10 +138,18 @@ func renamedFrom(name, running, pattern string, next func(*disk) string) rotatio
 
 // renamedWithinItsDay is the setup of a program that has a name for each day, under which it rotates full files too.
 func renamedWithinItsDay(name string, rotateBySize func(d *disk, name string)) rotation {
-	const layout = "web-2006-01-02.log"
-	return rotation{name: name, dated: layout, followed: "web-*.log*", interval: thriceADay / 2, rotate: func(d *disk) {
+	return rotatedBySizeAndDay(name, "web-2006-01-02.log", "web-*.log*", rotateBySize)
+}
+
+// renamedWithinItsDirectory is renamedWithinItsDay for a program that has a directory for each day.
+func renamedWithinItsDirectory(name string, rotateBySize func(d *disk, name string)) rotation {
+	return rotatedBySizeAndDay(name, "2006-01-02/web.log", "*/web.log*", rotateBySize)
+}
+
+func rotatedBySizeAndDay(name, layout, pattern string, rotateBySize func(d *disk, name string)) rotation {
+	return rotation{name: name, dated: layout, followed: pattern, interval: thriceADay / 2, rotate: func(d *disk) {
 		today := d.now().Format(layout)
-		if filepath.Base(d.present().path) != today {
+		if d.present().path != filepath.Join(d.dir, today) {
 			d.create(today)
 			return
 		}
@@ -164,7 +180,7 @@ func (d *disk) nextPart(layout string) string {
 
 // partsOf returns the rotated files that were begun under a name, the oldest first.
 func (d *disk) partsOf(name string) []*logFile {
-	return slices.DeleteFunc(d.rotated(), func(f *logFile) bool { return filepath.Base(f.first) != name })
+	return slices.DeleteFunc(d.rotated(), func(f *logFile) bool { return f.first != filepath.Join(d.dir, name) })
 }
 
 // shiftParts is shift for the files that were begun under a name.
