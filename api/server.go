@@ -42,6 +42,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -429,6 +430,7 @@ var errorStatuses = []struct {
 	{http.StatusConflict, []error{
 		ending.ErrEnded, chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
 		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy, token.ErrExists, token.ErrFull, adoption.ErrTooLate,
+		nodeerr.ErrNoMiner, nodeerr.ErrNoPause,
 	}},
 	{http.StatusInsufficientStorage, []error{chain.ErrWritesPaused}},
 	{http.StatusTooManyRequests, []error{chain.ErrPolicy}},

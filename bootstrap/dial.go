@@ -185,11 +185,7 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 
 func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *knownPeer, now time.Time) {
 	p.start(now)
-	// libp2p would also dial all that it remembers, eight at a time, which can take longer than a try may.
-	if !c.connected(p.ID) {
-		c.host.Peerstore().UpdateAddrs(p.ID, peerstore.RecentlyConnectedAddrTTL, 0)
-		c.host.Peerstore().UpdateAddrs(p.ID, peerstore.TempAddrTTL, 0)
-	}
+	c.clearPeerstore(p.ID)
 	info, configured := peer.AddrInfo{ID: p.ID, Addrs: p.dialAddrs()}, p.configured
 	dialPeer := c.dialKnown
 	if c.isNamedByQUIC(p) {
@@ -205,6 +201,15 @@ func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *k
 		endDial()
 		c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
 	})
+}
+
+// clearPeerstore makes libp2p forget the addresses of an absent peer. It would otherwise dial them too, eight at a
+// time, which can take longer than a try may.
+func (c *Connector) clearPeerstore(id peer.ID) {
+	if !c.connected(id) {
+		c.host.Peerstore().UpdateAddrs(id, peerstore.RecentlyConnectedAddrTTL, 0)
+		c.host.Peerstore().UpdateAddrs(id, peerstore.TempAddrTTL, 0)
+	}
 }
 
 // passBalancer repeats a dial that another peer has answered, for as long as new ones answer. A load
@@ -264,7 +269,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	p.retry(now, longest)
 	c.log.Debug("peer not reached", "peer", p.ID, "error", p.problem, "again_in", p.due.Sub(now))
 	if lacksRoute(err) {
-		p.fix = "check this machine's network connection"
+		p.fix = noRouteFix
 	}
 	others := answers(err, c.host.ID())
 	named := false
@@ -309,17 +314,23 @@ func lacksRoute(err error) bool {
 // explainOthers says who has answered in place of p at the address of an entry that names p.
 func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.AddrInfo) {
 	for _, other := range others {
-		switch at := other.Addrs[0]; {
-		case e.idAt(at) == "" && !needsName(e.Addr):
-		case other.ID == c.host.ID():
-			p.problem = fmt.Sprintf("%s leads to this node itself", at)
-			p.fix = "use an address at which other machines reach that peer; lp2pnode status shows one there"
-		default:
-			p.problem = fmt.Sprintf("another peer answers at %s", at)
-			p.fix = fmt.Sprintf("check who runs the node there; to accept it, write %s/p2p/%s", at, other.ID)
+		if e.idAt(other.Addrs[0]) == "" && !needsName(e.Addr) {
+			continue
+		}
+		p.problem, p.fix = c.explainOther(other)
+		if other.ID != c.host.ID() {
 			return
 		}
 	}
+}
+
+// explainOther describes a peer that has answered in place of the one that the user wants.
+func (c *Connector) explainOther(other peer.AddrInfo) (problem, fix string) {
+	at := other.Addrs[0]
+	if other.ID == c.host.ID() {
+		return fmt.Sprintf("%s leads to this node itself", at), "use an address at which other machines reach that peer; lp2pnode status shows one there"
+	}
+	return fmt.Sprintf("another peer answers at %s", at), fmt.Sprintf("check who runs the node there; to accept it, write %s/p2p/%s", at, other.ID)
 }
 
 // replacePeer handles another peer at an address of p: the address now belongs to the peer

@@ -39,10 +39,11 @@ const (
 	nextReport    = time.Minute // between two others
 	configuredTag = "lp2p-bootstrap"
 
-	unreachableFix = "check the address, that the node there runs, and that no firewall blocks its port; " +
-		problems.NameCurrent
-	signerFix  = "start the signer and load the key, which each new TCP connection needs (lp2pnode help keys)"
-	refusedFix = "see lp2pnode ban list, and compare the genesis hash in lp2pnode status on both machines"
+	addressFix     = "check the address, that the node there runs, and that no firewall blocks its port"
+	unreachableFix = addressFix + "; " + problems.NameCurrent
+	noRouteFix     = "check this machine's network connection"
+	signerFix      = "start the signer and load the key, which each new TCP connection needs (lp2pnode help keys)"
+	refusedFix     = "see lp2pnode ban list, and compare the genesis hash in lp2pnode status on both machines"
 )
 
 // Entry is an address given by the user at which a peer may be found.

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -22,6 +23,9 @@ type connectorWires struct {
 	// LastAnnounced returns when mDNS last announced a peer. It returns zero if that has not happened, or if the peer has
 	// said goodbye since. It may be called at any time, and does not block.
 	LastAnnounced func(peer.ID) time.Time
+	// Connect dials the peers at an address once, and returns those that have completed the handshake. If there is none,
+	// the error is a *peerwiring.ConnectError, or that of ctx. Call it while Run runs. It blocks for less than 30 seconds.
+	Connect func(ctx context.Context, e Entry) ([]peer.ID, error)
 }
 
 type connectorWired = wiring.Wires[connectorWires]

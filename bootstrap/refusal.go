@@ -38,15 +38,19 @@ func (c *Connector) entryOf(id peer.ID) *entryState {
 // skipRefused postpones a peer that the network does not allow to dial, and records why.
 func (c *Connector) skipRefused(p *knownPeer, now time.Time) {
 	p.due = now.Add(shortWait)
-	p.problem = "it is banned, or follows another chain"
-	p.fix = refusedFix
-	if c.cfg.ExplainRefusal != nil {
-		p.problem, p.fix = c.cfg.ExplainRefusal(p.ID, c.addressOf(p))
-	}
+	p.problem, p.fix = c.explainRefusal(p.ID, c.addressOf(p))
 	if e := c.entryOf(p.ID); e != nil {
 		e.outage.note(failure{unusable, p.problem, p.fix}, now)
 		c.warn(e, now) // The refusal is this node's own, so waiting would not end it.
 	}
+}
+
+// explainRefusal says why the network does not allow to dial the peer at an address.
+func (c *Connector) explainRefusal(id peer.ID, address string) (problem, fix string) {
+	if c.cfg.ExplainRefusal == nil {
+		return "it is banned, or follows another chain", refusedFix
+	}
+	return c.cfg.ExplainRefusal(id, address)
 }
 
 // noteRefusals replaces the errors of earlier dials for the absent peers that this node now refuses. Until a peer is
@@ -74,6 +78,9 @@ type wires struct {
 	GracePeriod func(peer.ID) time.Duration
 	// LacksChain reports whether a connected peer is known to be a program without a chain. It must not block, and may be nil.
 	LacksChain func(peer.ID) bool
+	// AwaitHandshake waits until a peer that has just been dialled has completed the handshake, or says why it will not.
+	// Only the wire Connect needs it.
+	AwaitHandshake func(context.Context, peer.ID) error
 }
 
 type wired = wiring.Wires[wires]

@@ -48,15 +48,20 @@ func trimAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 func (c *Connector) rememberEntries() {
 	for _, e := range c.entries {
 		for _, id := range e.peers {
-			p, a := c.book.peers[id], e.Addr
-			if len(a) == 1 { // the book takes /dnsaddr/NAME only with an id
-				a = a.Encapsulate(ma.StringCast("/p2p/" + id.String()))
-			}
-			if p != nil && p.handshaked && c.connected(id) && usable(a) && !ma.Contains(p.Addrs, a) {
-				p.Addrs = trimAddrs(append(slices.Clone(p.Addrs), a))
-				c.book.changed = c.book.changed || ma.Contains(p.Addrs, a)
-			}
+			c.rememberEntry(e.Entry, id)
 		}
+	}
+}
+
+// rememberEntry adds the address of an entry to those of a peer, if that is a connected peer of the book.
+func (c *Connector) rememberEntry(e Entry, id peer.ID) {
+	p, a := c.book.peers[id], e.Addr
+	if len(a) == 1 { // the book takes /dnsaddr/NAME only with an id
+		a = a.Encapsulate(ma.StringCast("/p2p/" + id.String()))
+	}
+	if p != nil && p.handshaked && c.connected(id) && usable(a) && !ma.Contains(p.Addrs, a) {
+		p.Addrs = trimAddrs(append(slices.Clone(p.Addrs), a))
+		c.book.changed = c.book.changed || ma.Contains(p.Addrs, a)
 	}
 }
 
@@ -96,7 +101,7 @@ type isolation struct {
 	fix        string
 }
 
-const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
+const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap or lp2pnode peers connect; " +
 	"lp2pnode peers --missing shows each error, and how to forget a peer that has left for good"
 
 // Isolation returns the problem and what to do, if the node has tried for some seconds, and has reached

@@ -156,7 +156,7 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	}
 	switch {
 	case m.Addr == nil && !p.configured:
-		m.Error, m.Fix, m.Next = "no connected peer has given its address", "check that it runs, or give its address with --bootstrap", c.validators.next
+		m.Error, m.Fix, m.Next = "no connected peer has given its address", "check that it runs, or give its address with --bootstrap or lp2pnode peers connect", c.validators.next
 	case p.rejects():
 		m.Error = rejectsProblem
 		m.Fix = rejectsFix
@@ -166,7 +166,7 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	case m.Source == SourceMDNS:
 		m.Fix = announcedFix
 	case m.Source == SourceRemembered:
-		m.Fix = fmt.Sprint("if it has moved, give a current address with --bootstrap; if it has left for good, run lp2pnode peers forget ", p.ID)
+		m.Fix = fmt.Sprint("if it has moved, give a current address with --bootstrap or lp2pnode peers connect; if it has left for good, run lp2pnode peers forget ", p.ID)
 	}
 	return m
 }

@@ -24,7 +24,7 @@ func (a *Admission) resolveRefusal(ctx context.Context, refused peer.AddrInfo) (
 		return "", ""
 	case known == nil:
 		return "this node has no member list yet, so it admits only its bootstrap peers", problems.NameMember
-	case !a.node.connector.Configured(refused.ID):
+	case !a.node.isNamedByUser(refused.ID):
 		return problems.NotListed, problems.NameNewMember
 	}
 	cfg := &a.node.cfg

@@ -114,7 +114,10 @@ func (n *Node) miningFacts() health.Mining {
 		return health.Mining{}
 	}
 	state := n.miner.State()
-	return health.Mining{On: true, Paused: state.Reason, Resting: state.Resting, Hashrate: n.miner.Hashrate(), OwnLimit: n.ownHashLimit()}
+	return health.Mining{
+		On: true, Paused: state.Reason, PausedByUser: n.pausedByUser.Load(), Resting: state.Resting,
+		Hashrate: n.miner.Hashrate(), OwnLimit: n.ownHashLimit(),
+	}
 }
 
 func (n *Node) storeFacts() health.Store {

@@ -92,10 +92,12 @@ func (p *miningPolicy) update() (blocked bool) {
 }
 
 // noExternalMining implements nodeWires.NoExternalMining. It asks the table itself, because a node that does not mine
-// has no miningPolicy. An operator who starts a miner has decided not to wait for a first peer.
+// has no miningPolicy. An operator who starts a miner has decided not to wait for a first peer, and one who
+// pauses the node's own miner means no other.
 func (n *Node) noExternalMining() (code, why string) {
 	probes := n.conditions // a copy
 	probes[condition.Starting] = nil
+	probes[condition.PausedByUser] = nil
 	found := probes.Why(condition.NoBlocks)
 	return found.Code(), found.Why
 }

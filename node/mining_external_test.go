@@ -7,7 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
-func TestEachCauseThatStopsBlocksStopsExternalMinersExceptStarting(t *testing.T) {
+func TestEachCauseThatStopsBlocksStopsExternalMinersExceptThoseOfTheOwnMiner(t *testing.T) {
 	for _, mine := range []bool{true, false} {
 		cfg := DefaultConfig()
 		cfg.MDNS = false
@@ -21,7 +21,8 @@ func TestEachCauseThatStopsBlocksStopsExternalMinersExceptStarting(t *testing.T)
 			probe := n.conditions[cause]
 			n.conditions[cause] = func() string { return "the cause holds" }
 			var wantCode, wantWhy string
-			if row := cause.Row(); row.Effects&condition.NoBlocks != 0 && cause != condition.Starting {
+			isAboutOwnMiner := cause == condition.Starting || cause == condition.PausedByUser
+			if row := cause.Row(); row.Effects&condition.NoBlocks != 0 && !isAboutOwnMiner {
 				wantCode, wantWhy = row.Code, "the cause holds"
 			}
 			if code, why := wiring.Of(n).NoExternalMining(); code != wantCode || why != wantWhy {

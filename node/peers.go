@@ -7,6 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // MissingPeers returns the peers that the node wants and has failed to reach, the most important first.
@@ -33,6 +35,19 @@ func (n *Node) ForgetPeers(ctx context.Context, id peer.ID) ([]peer.ID, error) {
 		return nil, nil
 	}
 	return n.connector.Forget(ctx, id)
+}
+
+// connectPeer implements nodeWires.ConnectPeer.
+func (n *Node) connectPeer(ctx context.Context, entry bootstrap.Entry) ([]peer.ID, error) {
+	if !n.isRunning() {
+		return nil, &peerwiring.ConnectError{Problem: "this node has not started its network yet", Fix: "try again in a moment"}
+	}
+	return wiring.Of(n.connector).Connect(ctx, entry)
+}
+
+// isNamedByUser reports whether a bootstrap entry leads to a peer, or connectPeer is dialling it.
+func (n *Node) isNamedByUser(id peer.ID) bool {
+	return n.connector.Configured(id) || wiring.Of(n.connector).DialSource(id) == peerwiring.FoundByConnect
 }
 
 // hasOtherValidator reports whether the chain has a validator besides this node.

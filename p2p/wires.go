@@ -48,6 +48,9 @@ type wires struct {
 	GuestLimit func() (limit int, whyNone string)
 	// IsGuest reports whether a peer of Peers is a guest.
 	IsGuest func(Peer) bool
+	// AwaitHandshake waits until a peer that has just been dialled has completed the handshake, or says why it will not.
+	// The error may be peerwiring.ErrHungUp or that of ctx.
+	AwaitHandshake func(ctx context.Context, id peer.ID) error
 	// BlocksTopic returns the outcomes of the validator of the topic blocks.
 	BlocksTopic func() peerwiring.TopicCounts
 }

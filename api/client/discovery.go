@@ -56,3 +56,15 @@ func (c *Client) Discovery(ctx context.Context) (*Discovery, error) {
 func (c *Client) ForgetPeers(ctx context.Context, id string) ([]string, error) {
 	return call[[]string](ctx, c, http.MethodDelete, adminPath+"peers?id="+url.QueryEscape(id), nil)
 }
+
+// ConnectRequest is the body of POST /v1/admin/peers.
+type ConnectRequest struct {
+	Address string `json:"address" maxLength:"1024" doc:"one address as in --bootstrap: a host name or IP address with an optional port, or a multiaddr"`
+}
+
+// ConnectPeer makes the node dial one address in any form of --bootstrap, and returns the peers there that have
+// completed the handshake. Only a DNS name leads to more than one. If there is none, the error is a *Problem with
+// status 409 and the reason. An earlier release answers with status 404 or 405. It needs Client.Token.
+func (c *Client) ConnectPeer(ctx context.Context, address string) ([]Peer, error) {
+	return call[[]Peer](ctx, c, http.MethodPost, adminPath+"peers", ConnectRequest{Address: address})
+}

@@ -33,7 +33,7 @@ var actions = []Action{
 	{"slow", "Slow a link", "The blocks of this node arrive late, so they lose more often. Press again to end it.", true, (*Lab).slowLink},
 	{"spend", "Spend twice", "The same coins go to two people. Only one payment can stay.", false, (*Lab).spend},
 	{"forge", "Send a forged block", "A new node publishes a block that it has tampered with. The topic validator of each node that receives it drops it.", false, (*Lab).forge},
-	{"cheat", "Cheat with 51 %", "One node mines a secret chain, faster than all others together, and then publishes it.", false, (*Lab).cheat},
+	{"cheat", "Cheat with 51 %", "One node mines a secret chain, faster than all others together, and then publishes it. Watch its share of the blocks jump.", false, (*Lab).cheat},
 	{"stop", "Stop a node", "The others go on. Press again to start it. Validators need more than two thirds of them.", true, (*Lab).stopNode},
 }
 

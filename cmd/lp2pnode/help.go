@@ -96,7 +96,7 @@ var alternatives = map[string]string{
 	"logs":       "the node logs in its own terminal; for a service, run journalctl -u lp2pnode",
 	"balance":    "lp2pnode account shows your balance",
 	"wallet":     "lp2pnode key manages your keys, and lp2pnode account shows your balance",
-	"connect":    "start the node with lp2pnode --bootstrap ADDRESS",
+	"connect":    "run lp2pnode peers connect ADDRESS, or start the node with lp2pnode --bootstrap ADDRESS",
 	"upgrade":    "stop the node, install the new release in the same way as the old one, and start it again",
 	"update":     "stop the node, install the new release in the same way as the old one, and start it again",
 	"uninstall":  "stop the node, and delete the program; your keys and the chain are in the directory that lp2pnode config shows as data-dir",

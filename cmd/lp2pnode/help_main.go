@@ -27,7 +27,7 @@ var manualPages = map[string]string{
 	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
 	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "repair", "ban": "threat-model",
 	"pool": "mempool", "lab": "classroom", "explain": "errors",
-	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
+	"run": "first-network", "miner": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
 }
 
 // addSections adds the commands to root, under the headings and in the order of lp2pnode help all.
@@ -50,7 +50,7 @@ func addSections(c *cli, root *cobra.Command) {
 	section("Organisations and validators", newWriter, newApprove, newExpel, newOrganisation, newValidator)
 	section("Maintain", newConfig, newGenesis, newBackup, newRestore, newChain, newBan)
 	section("Look inside", newTx, newBlock, newBlocks, newWatch, newPool, newPeers)
-	section("Coins, mining and forks", newAccount, newSend, newForks, newLab)
+	section("Coins, mining and forks", newAccount, newSend, newMiner, newForks, newLab)
 	section("Help", newExplain, newVersion)
 
 	h := &helper{cli: c, root: root, listed: listed}

@@ -21,7 +21,7 @@ var (
 		heading string
 		names   []string
 	}{
-		{"Run a network:", []string{"join", "status", "peers", "blocks", "open", "doctor", "lab"}},
+		{"Run a network:", []string{"join", "status", "peers", "blocks", "miner", "open", "doctor", "lab"}},
 		{"Keep records:", []string{"record", "verify", "find"}},
 		{"Share a ledger:", []string{"found", "invite", "backup"}},
 	}

@@ -9,13 +9,19 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
 )
 
-// askNames returns the names of a node and of its connected peers. If the node does not list its peers, they go by their addresses.
+// askNames is nodeNames, but a terminal calls the node "this node" if it has no name.
 func (c *cli) askNames(ctx context.Context, node *client.Client, status *client.Status) peernames.Names {
-	names := peernames.Names{}
-	names.Add(status.PeerID, status.Agent)
+	names := nodeNames(ctx, node, status)
 	if c.out.isAbridged() {
 		names.MarkOwn(status.PeerID)
 	}
+	return names
+}
+
+// nodeNames returns the names of a node and of its connected peers. If the node does not list its peers, they go by their addresses.
+func nodeNames(ctx context.Context, node *client.Client, status *client.Status) peernames.Names {
+	names := peernames.Names{}
+	names.Add(status.PeerID, status.Agent)
 	peers, _ := node.Peers(client.KeepTrying(ctx, 0, nil))
 	for _, p := range peers {
 		if p.State == client.PeerConnected {

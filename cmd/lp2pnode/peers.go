@@ -42,7 +42,7 @@ func newPeers(c *cli) *cobra.Command {
 			printDroppedGossip(out, peers)
 			printDiscovery(out, d)
 		})(node.Peers(ctx))
-	}), newPeersForget(c))
+	}), newPeersConnect(c), newPeersForget(c))
 }
 
 // foundTexts say how a peer was found, for each value of [client.Peer.FoundBy].
@@ -52,6 +52,7 @@ var foundTexts = map[string]string{
 	"peer":      "found through another peer",
 	"book":      "found in the peer book",
 	"inbound":   "it dialled first",
+	"connect":   "found by peers connect",
 }
 
 // foundText says how a peer was found. Which of two neighbours on a LAN dials first is a matter of chance.

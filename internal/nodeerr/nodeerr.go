@@ -14,6 +14,8 @@ var (
 	ErrMinerAddress   = errors.New("a validator can only make blocks for its own address")
 	ErrNoValidators   = errors.New("has no validators, so no block is final")
 	ErrFinalBlock     = errors.New("no rollback removes it")
+	ErrNoMiner        = errors.New("this node has no miner")
+	ErrNoPause        = errors.New("this node cannot pause its block production")
 )
 
 // OwnerError means that the files of a backup cannot be moved into a data directory, because they would keep their owner.

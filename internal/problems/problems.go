@@ -24,12 +24,12 @@ const (
 // The sentences about a peer that a member refuses.
 const (
 	NotListed     = "it is not on this node's member list"
-	NameCurrent   = "if that node has moved or left, give the address of a current one with --bootstrap"
+	NameCurrent   = "if that node has moved or left, give the address of a current one with --bootstrap or lp2pnode peers connect"
 	NameMember    = "give the address of a member with --bootstrap"
-	NameNewMember = "if it has joined while this node was away, give its address with --bootstrap"
+	NameNewMember = "if it has joined while this node was away, give its address with --bootstrap or lp2pnode peers connect"
 	NameAnother   = "replace its address in --bootstrap with that of a member, or ask the owner to add it with lp2pnode member add"
 	ForgetList    = "stop this node, delete members.json in its data directory, and start it with the same --bootstrap"
-	OlderList     = "if this node has joined while that peer was away, give the address of another member with --bootstrap"
+	OlderList     = "if this node has joined while that peer was away, give the address of another member with --bootstrap or lp2pnode peers connect"
 	NewInvitation = "ask the owner for a new invitation, which lp2pnode invite prints, stop this node, and pass the invitation to lp2pnode join"
 )
 
@@ -42,5 +42,5 @@ func RemovedDetail(organisation string) string {
 }
 
 // MayBeFull is the advice for a dial whose connection is closed before the handshake.
-const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise its --max-peers, or give another node with --bootstrap; " +
+const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise its --max-peers, or give another node with --bootstrap or lp2pnode peers connect; " +
 	"otherwise check that the address leads to the p2p port of a running node"

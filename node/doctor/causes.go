@@ -50,7 +50,11 @@ func (r Result) isSymptom() bool { return r.isCutOff || r.isFor(symptoms...) }
 
 // isEffect reports whether absent peers would explain a result. A node without peers gets no blocks while its miner waits.
 func (c *checker) isEffect(r Result) bool {
-	return r.isSymptom() || r.isFor(condition.NoNewBlocks, condition.MiningPaused) && !c.hasNodes() && c.status.MiningPaused != ""
+	return r.isSymptom() || r.isFor(condition.NoNewBlocks, condition.MiningPaused) && c.minerAwaitsPeers()
+}
+
+func (c *checker) minerAwaitsPeers() bool {
+	return !c.hasNodes() && c.status.MiningPaused != "" && !c.status.PausedByUser
 }
 
 func (r Result) isFor(causes ...condition.Cause) bool {

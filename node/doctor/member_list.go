@@ -34,7 +34,7 @@ func (c *checker) checkAsMember(ctx context.Context, h host.Host, name string, i
 // checkMember judges a peer that answers. If the node is stopped, it asks the peer with the node's own key, because
 // nothing else shows whether the peer admits that key.
 func (c *checker) checkMember(ctx context.Context, name string, info peer.AddrInfo, own *members.Document, state members.State) Result {
-	const takeList = "start the node with this address in --bootstrap, so that it takes the peer's newer list"
+	const takeList = "start the node with this address in --bootstrap, or give it to the running node with lp2pnode peers connect, so that the node takes the peer's newer list"
 	isListed := lists(own, state, info.ID)
 	key, err := c.ownKey(ctx)
 	switch {

@@ -82,7 +82,7 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 		return c.withStoredRemoval()
 	}
 	if result.Found == "" {
-		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap",
+		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap or lp2pnode peers connect",
 			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
 	return c.withStoredRemoval(result)

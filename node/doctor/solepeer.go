@@ -21,7 +21,7 @@ func (c *checker) checkSolePeer(ctx context.Context) []Result {
 		return nil
 	}
 	risk := note("this validator reaches the other validators only through %s, and is cut off from them if that peer stops", cmp.Or(c.nameOf(sole), sole))
-	risk.Fix = "give the address of another validator or hub with --bootstrap, and let the firewalls pass that connection"
+	risk.Fix = "give the address of another validator or hub with --bootstrap or lp2pnode peers connect, and let the firewalls pass that connection"
 	return []Result{risk}
 }
 

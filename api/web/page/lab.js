@@ -4,6 +4,7 @@ import { get, post } from "./api.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
 import { clock } from "./format.js";
 import { nodeMap } from "./nodemap.js";
+import { shareBars } from "./shares.js";
 import { errorMessage } from "./ui.js";
 
 /**
@@ -15,10 +16,12 @@ import { errorMessage } from "./ui.js";
  */
 
 /** @type {import("./main.js").View} */
-export async function show(_app, main, _args, signal) {
+export async function show({ live }, main, _args, signal) {
   /** @type {Lab} */
   let lab = await get("/v1/lab", signal);
+  await live.loadHeads();
   const map = nodeMap();
+  const shares = shareBars(live);
   const about = h("p", { id: "watch", role: "status" }, "Choose what to do to this network.");
   const log = h("ol", { class: "events", "aria-label": "What happened, the latest first" });
   const choice = /** @type {HTMLSelectElement} */ (h("select", { id: "node" }));
@@ -44,7 +47,7 @@ export async function show(_app, main, _args, signal) {
   fill(main, h("h1", { tabindex: "-1" }, "Lab"),
     h("div", { class: "controls", role: "group", "aria-label": "Actions" }, group(false),
       h("span", { class: "one" }, h("label", { for: "node" }, "One node:"), choice, group(true))),
-    about, map.element, h("h2", {}, "What happened"), log);
+    about, map.element, shares.element, h("h2", {}, "What happened"), log);
 
   const draw = () => {
     const names = lab.nodes.slice(1).map((n) => n.name);
@@ -56,9 +59,10 @@ export async function show(_app, main, _args, signal) {
       button.setAttribute("aria-disabled", String(lab.running !== undefined));
       button.classList.toggle("primary", lab.running === name);
     }
+    const labels = new Map(lab.nodes.map((n) => [n.id, [n.name]])); // the lab gives each node a name of its own
+    shares.draw(labels);
     map.draw({
-      blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool,
-      names: new Map(lab.nodes.map((n) => [n.id, [n.name]])), // the lab gives each node a name of its own
+      blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool, names: labels,
       members: lab.nodes
         .filter((n) => !n.stopped)
         .map((n) => ({

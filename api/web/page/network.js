@@ -11,6 +11,7 @@ import { blocksNearTip } from "./neartip.js";
 import { nodeMap } from "./nodemap.js";
 import { activeGaps } from "./pace.js";
 import { recentTransactions } from "./recent.js";
+import { shareBars } from "./shares.js";
 import { topicSummary } from "./topic.js";
 import { traits } from "./traits.js";
 import { fact, glyph } from "./ui.js";
@@ -81,6 +82,7 @@ export async function show(app, main, _args, signal) {
   const plots = h("div", { class: "plots" });
   const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
   const recent = recentTransactions(live, signal);
+  const shares = shareBars(live);
   fill(main,
     h("h1", { tabindex: "-1", class: "hidden" }, "Network"),
     h("section", { class: "hero" },
@@ -93,7 +95,7 @@ export async function show(app, main, _args, signal) {
           "Transactions are grouped in blocks. "
             + `The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`)),
       balance?.element),
-    map.element, recent.element, facts, topic, plots,
+    map.element, recent.element, facts, topic, shares.element, plots,
     howToJoin(live));
 
   await live.loadHeads();
@@ -132,7 +134,7 @@ export async function show(app, main, _args, signal) {
   const drawCurves = throttled(5000, () => { if (!signal.aborted) drawPlots(); });
 
   // If it fails, the next attempt comes soon.
-  const redrawMap = throttled(300, () => { if (!signal.aborted) drawNetwork(map, topic, live, signal).catch(() => {}); });
+  const redrawMap = throttled(300, () => { if (!signal.aborted) drawNetwork(map, topic, shares.draw, live, signal).catch(() => {}); });
 
   const refreshLedger = refresher(1000, signal, () => Promise.all([balance?.refresh(), recent.refresh()]));
 
@@ -208,11 +210,12 @@ function nodeFacts(st, estimate) {
 }
 
 /**
- * Fetches the latest blocks and the peers, and draws them and the line on the topic.
- * @param {import("./nodemap.js").NodeMap} map @param {HTMLElement} topic @param {import("./live.js").Live} live
+ * Fetches the latest blocks and the peers, and draws them, the line on the topic and the miners' shares.
+ * @param {import("./nodemap.js").NodeMap} map @param {HTMLElement} topic
+ * @param {(names: import("./names.js").Names) => void} drawShares @param {import("./live.js").Live} live
  * @param {AbortSignal} signal
  */
-async function drawNetwork(map, topic, live, signal) {
+async function drawNetwork(map, topic, drawShares, live, signal) {
   /** @type {[{blocks: import("./api.js").BlockInfo[]}, import("./api.js").Peer[]]} */
   const [{ blocks }, peers] = await Promise.all([blocksNearTip(live.status?.height ?? 0, map.depth(), signal), get("/v1/peers", signal)]);
   const st = live.status;
@@ -222,6 +225,7 @@ async function drawNetwork(map, topic, live, signal) {
   const nodes = knownNodes(st, peers);
   const names = nodeNames(nodes);
   setText(topic, topicSummary(st, nodes, nodeTime()));
+  drawShares(names);
   map.draw({
     blocks, names, tip, final: st.final, pool: st.pool,
     members: [

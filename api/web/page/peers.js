@@ -18,6 +18,7 @@ const TRANSPORTS = /** @type {Record<string, string>} */ ({
 
 const FOUND_BY = /** @type {Record<string, string>} */ ({
   mdns: "by mDNS", bootstrap: "by --bootstrap", peer: "through another peer", book: "in the peer book", inbound: "it dialled first",
+  connect: "by peers connect",
 });
 
 /**

@@ -1,6 +1,9 @@
 package peerwiring
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // The ways in which a node finds a peer. They appear in the log and in the API.
 const (
@@ -9,7 +12,16 @@ const (
 	FoundByPeer      = "peer"      // another peer has named its address
 	FoundByBook      = "book"      // the peer book
 	FoundByInbound   = "inbound"   // it has dialled the node
+	FoundByConnect   = "connect"   // the user has given its address to the running node
 )
+
+// ConnectError says why an address that the user has given to a running node has led to no peer.
+type ConnectError struct{ Problem, Fix string }
+
+func (e *ConnectError) Error() string { return e.Problem + "; " + e.Fix }
+
+// ErrHungUp means that a peer has closed its connection before the handshake.
+var ErrHungUp = errors.New("it has closed the connection")
 
 // ProbeAgent begins the agent of a host that connects with a temporary key, only to ask something (protocol §8).
 // It begins with p2p.EphemeralAgent, so that earlier releases do not wait for such a host to return either.

@@ -85,7 +85,7 @@ func TestManualNamesEffectsThatAreEnforcedElsewhere(t *testing.T) {
 func TestEachRowIsComplete(t *testing.T) {
 	for cause, r := range table {
 		isShown := func(o Row) bool { return o.Code == r.Code && o.Report != Unreported }
-		isNoProblem := Cause(cause) == Starting || Cause(cause) == Ended
+		isNoProblem := slices.Contains([]Cause{Starting, Ended, PausedByUser}, Cause(cause))
 		switch {
 		case r.Report != Unreported && slices.Contains([]string{r.Code, r.Check, r.Meaning}, ""):
 			t.Errorf("cause %d needs a code, a check and a meaning", cause)

@@ -79,6 +79,7 @@ type Sync struct {
 type Mining struct {
 	On           bool
 	Paused       string // why it does not search for a block, or ""
+	PausedByUser bool   // with lp2pnode miner pause
 	Resting      bool   // it waits for a transaction
 	Hashrate     float64
 	OwnLimit     float64       // of the hash rate, if the node has chosen one itself, or 0

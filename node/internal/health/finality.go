@@ -73,7 +73,7 @@ func findStall(f *Facts) Check {
 	stall := fmt.Sprintf("no final block for %s: %s", state.Lag.Round(time.Second), state.describeMissing())
 	switch {
 	case !state.hasQuorum(f.reaches):
-		const fix = "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap. If not, "
+		const fix = "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap or lp2pnode peers connect. If not, "
 		return withClocks(f, failed(condition.CutOff, fix+goneFix, "%s; %s", stall, f.describeCutOff()))
 	case state.LateTip != "":
 		return withClocks(f, failed(condition.LateBlocks, LateFix+". If so, "+goneFix, "%s; %s", stall, state.LateTip))

@@ -49,7 +49,7 @@ func warnRemembered(f *Facts) []Check {
 	}
 	fix := p.IsolationFix
 	if f.holds(condition.RememberedUnreachable) {
-		fix = "lp2pnode peers shows why; give a current address with --bootstrap, or run lp2pnode peers forget all if they have left for good"
+		fix = "lp2pnode peers shows why; give a current address with --bootstrap or lp2pnode peers connect, or run lp2pnode peers forget all if they have left for good"
 	}
 	return []Check{failed(condition.RememberedUnreachable, fix, "%s", p.Isolation)}
 }

@@ -27,7 +27,7 @@ func checkStore(f *Facts) Check {
 	s := &f.Store
 	switch {
 	case f.holds(condition.Refetching):
-		fix := fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap). "+
+		fix := fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap or lp2pnode peers connect). "+
 			"If there is none, stop this node and move the directory chain away. If only the newest blocks were lost, rename %s to chain and remove the file TIP in it. "+
 			"Otherwise move that away too, and restore a backup (lp2pnode help backups)", s.AsideDir)
 		return failed(condition.Refetching, fix, "%s", f.Found[condition.Refetching])
@@ -76,7 +76,7 @@ func WrongCopyFix(dir string) string {
 
 // RepairFix says what to do if the repair of the chain in a directory has failed.
 func RepairFix(dir string) string {
-	return fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap). "+
+	return fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap or lp2pnode peers connect). "+
 		"If there is none, stop this node, move %s away and restore a backup (lp2pnode help backups)", dir)
 }
 

@@ -44,6 +44,8 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 		return "no validator produces blocks, or this node does not receive them", "check that this node has peers, and that the validators run (lp2pnode validator list)"
 	case !m.On:
 		return "nobody mines fast enough, or this node does not receive the blocks", "start mining on a node (lp2pnode --mine), and check that this one has peers"
+	case m.PausedByUser:
+		return "the user has paused this node's miner", "run lp2pnode miner resume, or check that another node mines and that this one has peers"
 	case m.Paused != "":
 		return "this node's miner is paused: " + m.Paused, "check that this node has peers; the miner resumes by itself when the reason for its pause is gone"
 	case m.Hashrate == 0:
@@ -63,7 +65,7 @@ const StartTime = time.Minute
 func warnMining(f *Facts) []Check {
 	isPaused := f.Running && f.Mining.Paused != "" && !f.Mining.Resting
 	hasReason := f.Has(condition.NotSynced) || f.Uptime < StartTime || f.Params.ByTurns()
-	if !isPaused || hasReason {
+	if !isPaused || hasReason || f.Mining.PausedByUser {
 		return nil
 	}
 	return []Check{failed(condition.MiningPaused, "", "paused: %s", f.Mining.Paused)}

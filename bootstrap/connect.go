@@ -1,0 +1,141 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+)
+
+// The user can give a running node an address to dial once. That address never becomes an entry, and enters the peer book
+// only with a handshake. So a failure leaves nothing to try again, and a peer counts like any other that the node has dialled.
+
+const (
+	connectTimeout = 25 * time.Second // less than a client of the API waits for an answer
+	connectLookup  = 15 * time.Second // of that time, so that one silent address of a name leaves some for the others
+
+	handshakeFix = "check that the address is that of a node of this chain, and read the log of that node"
+)
+
+// connect implements the wire Connect.
+func (c *Connector) connect(ctx context.Context, e Entry) ([]peer.ID, error) {
+	if c.duplicates.yields() {
+		return nil, connectError("this node stays out of the network, because another node runs with its key", "lp2pnode doctor says what to do")
+	}
+	limited, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	lookup, cancelLookup := context.WithTimeout(limited, connectLookup)
+	defer cancelLookup()
+	found, err := e.FindPeers(lookup, c.host, c.cfg.Resolver)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), c.explainDial(err))
+	}
+	peers := mergeByID(found)
+	failures := make([]error, len(peers))
+	var dials sync.WaitGroup
+	for i, to := range peers {
+		dials.Go(func() { failures[i] = c.connectPeer(limited, e, to) })
+	}
+	dials.Wait()
+	var reached []peer.ID
+	for i, to := range peers {
+		if failures[i] == nil {
+			reached = append(reached, to.ID)
+		}
+	}
+	if len(reached) == 0 {
+		return nil, cmp.Or(ctx.Err(), failures[0])
+	}
+	return reached, nil
+}
+
+// mergeByID returns each peer once, with all its addresses, in the order of their first appearance.
+func mergeByID(found []peer.AddrInfo) (peers []peer.AddrInfo) {
+	index := map[peer.ID]int{}
+	for _, info := range found {
+		if i, isListed := index[info.ID]; isListed {
+			peers[i].Addrs = append(peers[i].Addrs, info.Addrs...)
+			continue
+		}
+		index[info.ID] = len(peers)
+		peers = append(peers, info)
+	}
+	return peers
+}
+
+// connectPeer dials one of the peers at the user's address, waits for its handshake, and remembers it.
+func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) error {
+	if to.ID == c.host.ID() {
+		return connectError(c.explainOther(to))
+	}
+	if c.cfg.Network.Banned(to.ID) {
+		return connectError(c.explainRefusal(to.ID, e.Text))
+	}
+	wasConnected := c.connected(to.ID)
+	if !wasConnected {
+		if err := c.dialOnce(ctx, to); err != nil {
+			return c.explainDial(err)
+		}
+	}
+	if err := wiring.Of(&c.cfg).AwaitHandshake(ctx, to.ID); err != nil {
+		return c.explainHandshake(e, to.ID, err)
+	}
+	isAddressUntried := wasConnected && e.ID != ""
+	c.send(ctx, func(now time.Time) {
+		c.poll(now)
+		if !isAddressUntried {
+			c.rememberEntry(e, to.ID)
+		}
+	})
+	return nil
+}
+
+// dialOnce dials a peer only at the given addresses, and lets libp2p forget them if that fails.
+func (c *Connector) dialOnce(ctx context.Context, to peer.AddrInfo) error {
+	c.clearPeerstore(to.ID)
+	defer c.clearPeerstore(to.ID)
+	endDial := c.noteDial(to, peerwiring.FoundByConnect)
+	defer endDial()
+	err := dial(ctx, c.host, to)
+	err = c.passBalancer(ctx, to.ID, err)
+	return c.resolveRefusal(ctx, to.ID, err)
+}
+
+// explainDial turns the error of a lookup or a dial into one for the user.
+func (c *Connector) explainDial(err error) error {
+	if refused, ok := errors.AsType[*ownRefusal](err); ok {
+		return connectError(refused.problem, refused.fix)
+	}
+	others := answers(err, c.host.ID())
+	switch {
+	case len(others) > 0:
+		return connectError(c.explainOther(others[0]))
+	case errors.As(err, new(*signer.HandshakeError)):
+		return connectError(Reason(err), signerFix)
+	case lacksRoute(err):
+		return connectError(Reason(err), noRouteFix)
+	}
+	return connectError(Reason(err), cmp.Or(particularFix(err), addressFix))
+}
+
+// explainHandshake says why a peer that has answered has not completed the handshake.
+func (c *Connector) explainHandshake(e Entry, id peer.ID, err error) error {
+	switch {
+	case c.cfg.Network.Banned(id): // as a peer of another chain now is
+		return connectError(c.explainRefusal(id, e.Text))
+	case errors.Is(err, peerwiring.ErrHungUp):
+		return connectError("it has closed the connection before the handshake", closesFix)
+	}
+	return connectError("it answers, but there is no handshake ("+Reason(err)+")", handshakeFix)
+}
+
+func connectError(problem, fix string) error {
+	return &peerwiring.ConnectError{Problem: problem, Fix: fix}
+}

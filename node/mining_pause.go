@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+)
+
+const (
+	userPauseReason = "at the user's request (lp2pnode miner resume ends the pause)"
+
+	// A miner follows its policy at once, unless it is submitting a block or waiting after a failure.
+	minerFollowsWithin = 5 * time.Second
+	minerPollInterval  = 5 * time.Millisecond
+)
+
+func (n *Node) whyPausedByUser() string {
+	if n.pausedByUser.Load() {
+		return userPauseReason
+	}
+	return ""
+}
+
+// setMinerPaused implements nodeWires.SetMinerPaused.
+func (n *Node) setMinerPaused(ctx context.Context, paused bool) (changed bool, err error) {
+	if n.miner == nil {
+		return false, fmt.Errorf("%w, because it was started with --mine=false; to mine, restart it without that setting", nodeerr.ErrNoMiner)
+	}
+	if params := &n.cfg.Params; paused && params.Validators != nil {
+		return false, fmt.Errorf("%w, because chain %q has validators; to produce no blocks, restart the node with --mine=false", nodeerr.ErrNoPause, params.ChainID)
+	}
+	changed = n.pausedByUser.Swap(paused) != paused
+	if n.isRunning() { // Otherwise Run updates the policy before it starts the miner.
+		n.policy.update()
+		n.awaitMiner(ctx)
+	}
+	return changed, nil
+}
+
+// awaitMiner waits until the miner's state agrees with the user's wish, so that the next status shows it, and no block
+// that the miner has already found appears after a pause.
+func (n *Node) awaitMiner(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, minerFollowsWithin)
+	defer cancel()
+	for {
+		isPaused := n.miner.State().Reason == userPauseReason
+		if isPaused == n.pausedByUser.Load() {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(minerPollInterval):
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// awaitDialled implements the wire AwaitHandshake.
+func (n *Network) awaitDialled(ctx context.Context, id peer.ID) error {
+	r := n.remote(id)
+	if r == nil {
+		return peerwiring.ErrHungUp
+	}
+	for ctx.Err() == nil {
+		changed := n.Changed()
+		if isOver, err := r.handshakeOutcome(); isOver {
+			return err
+		}
+		sleep(ctx, retryDelay/4, changed) // A new guest does not close that channel.
+	}
+	return ctx.Err()
+}
+
+// handshakeOutcome reports whether the handshake with a peer is over, and why it has failed.
+func (r *remote) handshakeOutcome() (isOver bool, err error) {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	switch {
+	case r.Reason == reputation.ReasonClosed:
+		return true, peerwiring.ErrHungUp
+	case r.Reason != "" && r.Detail != "":
+		return true, fmt.Errorf("%s: %s", r.Reason, r.Detail)
+	case r.Reason != "":
+		return true, errors.New(string(r.Reason))
+	case r.guest != nil:
+		return true, errors.New("it is a libp2p program without " + string(statusProtocol) + ", so this node serves it only as a guest")
+	}
+	return r.Handshaked, nil
+}
