@@ -81,7 +81,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status", "/v1/template",
@@ -335,6 +335,9 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"ban", "/v1/admin/bans", []byte(`{"id":"` + string(testAddress) + `","for":"ever"}`), 422},
 		{"forgetPeers", "/v1/admin/peers?id=all", nil, 200},
 		{"forgetPeers", "/v1/admin/peers?id=somebody", nil, 422},
+		{"connectPeer", "/v1/admin/peers", []byte(`{"address":"no address"}`), 422},
+		{"pauseMiner", "/v1/admin/miner/pause", []byte("{}"), 409},
+		{"resumeMiner", "/v1/admin/miner/resume", []byte("{}"), 409},
 		{"bans", "/v1/admin/bans", nil, 200},
 		{"unban", "/v1/admin/bans?id=" + string(testAddress), nil, 200},
 		{"unban", "/v1/admin/bans?id=somebody", nil, 422},
@@ -441,7 +444,7 @@ func strict(t *testing.T, raw []byte) func(pointer string) *jsonschema.Schema {
 
 // TestGeneratedClientsCanFollowTheDescription calls each POST without a body as such a client would.
 func TestGeneratedClientsCanFollowTheDescription(t *testing.T) {
-	url, _ := serve(t, newNode(t))
+	url, _ := serve(t, newMiner(t))
 	_, raw := describe(t, url)
 	var d struct {
 		Paths map[string]map[string]struct {

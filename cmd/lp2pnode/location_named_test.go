@@ -96,6 +96,7 @@ func crashedDirectory(t *testing.T, params chain.Params, url string) string {
 const commandsThatAsk = `account; approve LINE; ban add PEER; ban lift PEER; ban list; ban remove PEER; block 0; blocks; chain end union
 	chain mine; chain submit @file; checkpoint publish @www --origin example.org/union --once; expel east; find @file; forks; history name
 	invite; invite list; invite revoke PEER; member add PEER; member list; member remove PEER; open; organisation admit LINE
+	miner; miner pause; miner resume; peers connect 127.0.0.1:1
 	organisation list; organisation remove east; organisation replace-key LINE; peers; peers forget all; pool; receipt HASH
 	receipt pack @receipt --proof @proof.html; record --text secret; record @file --lines --follow --receipt @log; record --resume all
 	records; records --follow; send PEER 1; serve --address 127.0.0.1:0 --token-file @token; status; status --ready; token add anna; token list

@@ -141,6 +141,12 @@ func (p *program) useProofOfWork() {
 	if p.facts["command peers forget"] {
 		n.ask("peers forget", "all")
 	}
+	if p.facts["command miner"] {
+		n.ask("miner")
+		n.ask("miner pause")
+		n.ask("miner resume")
+		n.ask("peers connect", peer.value("/v1/status", "$.addresses[0]"))
+	}
 	if p.facts["command token"] {
 		n.ask("token add", "anna")
 		n.ask("token add", "ben", "--url https://ledger.example.org")

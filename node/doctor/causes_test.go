@@ -193,3 +193,18 @@ func TestSilentEntriesHideNoOtherError(t *testing.T) {
 		t.Errorf("want %q, got %+v", want, lines)
 	}
 }
+
+func TestPauseOfTheUserIsANoteAndNoEffectOfAbsentPeers(t *testing.T) {
+	c := checker{status: &client.Status{Synced: true, MiningPaused: "at the user's request", PausedByUser: true}}
+	if got := c.checkMining(t.Context()); len(got) != 1 || !got[0].OK || !got[0].Note || !strings.Contains(got[0].Fix, "miner resume") {
+		t.Errorf("want a note with the way out, got %+v", got)
+	}
+	noBlocks := Result{Code: "no_blocks"}
+	if c.isEffect(noBlocks) {
+		t.Error("absent peers would hide the advice to resume")
+	}
+	c.status.PausedByUser = false
+	if !c.isEffect(noBlocks) {
+		t.Error("absent peers no longer explain a miner that waits for them")
+	}
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rivo/uniseg"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/minershares"
+)
+
+func TestSharesOfACrowdFitAScreen(t *testing.T) {
+	shares := minershares.Shares{Blocks: 100, FromHeight: 1, ToHeight: 100}
+	for i := range 50 {
+		shares.Miners = append(shares.Miners, minershares.Miner{
+			Address: chain.Address("12D3KooW" + strings.Repeat("x", 43) + string(rune('a'+i%11))), IsOwn: i == 49,
+			Name:   "\x1b[2J\n<b>" + strings.Repeat("上海 ", 20),
+			Blocks: 2, Share: 0.02, LastHeight: uint64(100 - i), LastTimestamp: uint64(time.Now().Add(-47 * time.Hour).UnixMilli()),
+		})
+	}
+	s := healthyMiner()
+	s.Mining, s.MiningPaused = false, "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
+	got := printedAt(80, func(out *printer) {
+		printMining(out, s)
+		printShares(out, shares, false)
+	})
+	lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n")
+	for _, line := range lines {
+		if uniseg.StringWidth(line) > 80 || strings.Contains(line, "\x1b") {
+			t.Errorf("the line %q is too wide or has an escape", line)
+		}
+	}
+	sum := strings.Join(strings.Fields(lines[len(lines)-1]), " ")
+	if len(lines) > 22 || !strings.Contains(got, "(this node)") || !strings.HasPrefix(sum, "37 others 74 74.0 %") {
+		t.Errorf("want a screen with the own row and the sum of the others, got\n%s", got)
+	}
+	if piped := printedAt(0, func(out *printer) { printShares(out, shares, true) }); strings.Count(piped, "%") != 50 || !strings.Contains(piped, "VALIDATOR") {
+		t.Errorf("want all validators in a pipe, got\n%s", piped)
+	}
+}
+
+func TestSteeringSaysThatANodeIsTooOld(t *testing.T) {
+	// An earlier release knows /v1/admin/peers only with another method.
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/status" {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(healthyMiner())
+			return
+		}
+		status := http.StatusNotFound
+		if r.URL.Path == "/v1/admin/peers" {
+			status = http.StatusMethodNotAllowed
+		}
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"status":%d}`, status)
+	}))
+	defer old.Close()
+	for _, line := range []string{"miner pause", "miner resume", "peers connect 127.0.0.1:1,127.0.0.1:2"} {
+		var stdout, stderr strings.Builder
+		args := append(strings.Fields(line), "--api", old.URL)
+		status := run(t.Context(), args, []string{"HOME=" + t.TempDir()}, strings.NewReader(""), &stdout, &stderr)
+		if status != exitFailure || strings.Count(stderr.String(), "is too old") != 1 {
+			t.Errorf("%s: got the status %d and %q", line, status, &stderr)
+		}
+	}
+}

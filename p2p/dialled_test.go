@@ -1,0 +1,31 @@
+package p2p
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/p2p/internal/guests"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+func TestOutcomeOfAHandshakeNamesItsReason(t *testing.T) {
+	for _, row := range []struct {
+		peer  Peer
+		guest *guests.Guest
+		want  string
+	}{
+		{want: "false <nil>"},
+		{peer: Peer{Handshaked: true}, want: "true <nil>"},
+		{peer: Peer{Handshaked: true, Reason: reputation.ReasonClosed}, want: "true it has closed the connection"},
+		{peer: Peer{Reason: "bad", Detail: "two lines"}, want: "true bad: two lines"},
+		{peer: Peer{Reason: "bad"}, want: "true bad"},
+		{guest: new(guests.Guest), want: "only as a guest"},
+	} {
+		r := &remote{Peer: row.peer, n: new(Network), guest: row.guest}
+		isOver, err := r.handshakeOutcome()
+		if got := fmt.Sprint(isOver, err); !strings.HasSuffix(got, row.want) {
+			t.Errorf("%+v: want %q, got %q", row.peer, row.want, got)
+		}
+	}
+}
