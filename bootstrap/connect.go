@@ -24,8 +24,10 @@ const (
 	handshakeFix = "check that the address is that of a node of this chain, and read the log of that node"
 )
 
-// connect implements the wire Connect.
-func (c *Connector) connect(ctx context.Context, e Entry) ([]peer.ID, error) {
+// Connect dials the peers at an address once, and returns those that have completed the handshake. If there is none,
+// the error is a *peerwiring.ConnectError, or that of ctx. Call it while Run runs. It blocks for less than 30 seconds.
+func (w *connectorWires) Connect(ctx context.Context, e Entry) ([]peer.ID, error) {
+	c := w.c
 	if c.duplicates.yields() {
 		return nil, connectError("this node stays out of the network, because another node runs with its key", "lp2pnode doctor says what to do")
 	}

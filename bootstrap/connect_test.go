@@ -49,7 +49,7 @@ func TestConnectTakesEachFormAndRemembersIt(t *testing.T) {
 		}
 		r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
 		e := entries(t, strings.NewReplacer("PORT", portOf(t, b), "PEER", b.ID().String()).Replace(form))[0]
-		if got, err := r.connect(t.Context(), e); err != nil || !slices.Equal(got, []peer.ID{b.ID()}) || !connected(a, b)() {
+		if got, err := wiring.Of(r.Connector).Connect(t.Context(), e); err != nil || !slices.Equal(got, []peer.ID{b.ID()}) || !connected(a, b)() {
 			t.Fatalf("%s: want a connection, got %v, %v", form, got, err)
 		}
 		if r.HasEntries() || r.Configured(b.ID()) || !r.HasPeers() {
@@ -70,7 +70,7 @@ func TestConnectReachesEachPeerOfANameThatAnswers(t *testing.T) {
 		"dnsaddr=/ip4/127.0.0.1/tcp/1/p2p/" + b.ID().String(), "dnsaddr=" + entryWithID(t, b), "dnsaddr=" + entryWithoutID(t, c),
 	}}}
 	r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
-	if got, err := r.connect(t.Context(), entries(t, "/dnsaddr/lab.test")[0]); err != nil || !slices.Equal(got, []peer.ID{b.ID(), c.ID()}) {
+	if got, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, "/dnsaddr/lab.test")[0]); err != nil || !slices.Equal(got, []peer.ID{b.ID(), c.ID()}) {
 		t.Errorf("want two peers, got %v, %v", got, err)
 	}
 }
@@ -82,7 +82,7 @@ func TestConnectRemembersAnAddressOfAConnectedPeerOnlyIfItHasAnswered(t *testing
 	r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
 	given := entries(t, entryWithID(t, b), "node.test:"+portOf(t, b), "/ip4/127.0.0.1/tcp/1/p2p/"+b.ID().String())
 	for _, e := range given {
-		if _, err := r.connect(t.Context(), e); err != nil {
+		if _, err := wiring.Of(r.Connector).Connect(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -105,7 +105,7 @@ func TestFailedConnectSaysWhyAndLeavesNothingToDial(t *testing.T) {
 		entryWithoutID(t, banned): "banned",
 		entryWithoutID(t, b) + "/p2p/" + absent.String(): "another peer answers",
 	} {
-		_, err := r.connect(t.Context(), entries(t, address)[0])
+		_, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, address)[0])
 		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || !strings.Contains(failure.Problem, want) || failure.Fix == "" {
 			t.Errorf("%s: want %q with advice, got %v", address, want, err)
 		}
@@ -124,7 +124,7 @@ func TestConnectExplainsAFailedHandshake(t *testing.T) {
 	} {
 		a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 		r := startDialler(t, a, Config{}, handshake)
-		if _, err := r.connect(t.Context(), entries(t, entryWithID(t, b))[0]); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, entryWithID(t, b))[0]); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
@@ -146,7 +146,7 @@ func TestConnectEndsWhenItsCallerLeaves(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := r.connect(ctx, Entry{Addr: addr})
+		_, err := wiring.Of(r.Connector).Connect(ctx, Entry{Addr: addr})
 		ended <- err
 	}()
 	conn, err := silent.Accept()

@@ -13,20 +13,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
-// connectorWires are the functions that a Connector offers only to the node.
-type connectorWires struct {
-	// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants of
-	// package peerwiring. It may be called at any time, and does not block.
-	DialSource func(peer.ID) string
-	// WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
-	WasAnnounced func(peer.ID) bool
-	// LastAnnounced returns when mDNS last announced a peer. It returns zero if that has not happened, or if the peer has
-	// said goodbye since. It may be called at any time, and does not block.
-	LastAnnounced func(peer.ID) time.Time
-	// Connect dials the peers at an address once, and returns those that have completed the handshake. If there is none,
-	// the error is a *peerwiring.ConnectError, or that of ctx. Call it while Run runs. It blocks for less than 30 seconds.
-	Connect func(ctx context.Context, e Entry) ([]peer.ID, error)
-}
+// connectorWires has the methods that a Connector offers only to the node.
+type connectorWires struct{ c *Connector }
 
 type connectorWired = wiring.Wires[connectorWires]
 
@@ -69,9 +57,21 @@ func (c *Connector) noteDial(to peer.AddrInfo, source string) (end func()) {
 	}
 }
 
-// dialSource implements the wire DialSource. A dial that was not noted goes to an address that another peer has named.
-func (c *Connector) dialSource(id peer.ID) string {
-	if source, ok := c.dialSources.Load(id); ok {
+// WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
+func (w *connectorWires) WasAnnounced(id peer.ID) bool { return w.c.announced.Contains(id) }
+
+// LastAnnounced returns when mDNS last announced a peer. It returns zero if that has not happened, or if the peer has
+// said goodbye since. It may be called at any time, and does not block.
+func (w *connectorWires) LastAnnounced(id peer.ID) time.Time {
+	at, _ := w.c.announced.Peek(id)
+	return at
+}
+
+// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants of package
+// peerwiring. A dial that was not noted goes to an address that another peer has named. DialSource may be called at any
+// time, and does not block.
+func (w *connectorWires) DialSource(id peer.ID) string {
+	if source, ok := w.c.dialSources.Load(id); ok {
 		return source.(string)
 	}
 	return peerwiring.FoundByPeer

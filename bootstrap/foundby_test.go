@@ -116,7 +116,7 @@ func TestRelayHasTheSourceOfThePeerBehindIt(t *testing.T) {
 	behind := peer.AddrInfo{ID: randomPeerID(), Addrs: []ma.Multiaddr{ma.StringCast("/ip4/192.0.2.1/tcp/9470/p2p/" + relay.String() + "/p2p-circuit")}}
 	want := func(when, source string) {
 		t.Helper()
-		if got := c.dialSource(relay); got != source {
+		if got := wiring.Of(c).DialSource(relay); got != source {
 			t.Errorf("%s: want %s, got %s", when, source, got)
 		}
 	}

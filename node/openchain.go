@@ -14,15 +14,18 @@ import (
 )
 
 // admissionWires is what Admission offers only to this module.
-type admissionWires struct {
-	SharesGenesis func() bool // reports whether the node hands out its genesis file now
-}
+type admissionWires struct{ host host.Host }
 
 type admissionWired = wiring.Wires[admissionWires]
 
+// SharesGenesis reports whether the node hands out its genesis file now.
+func (w *admissionWires) SharesGenesis() bool {
+	return slices.Contains(w.host.Mux().Protocols(), openchain.Protocol)
+}
+
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
-	wiring.Of(&a.admissionWired).SharesGenesis = func() bool { return slices.Contains(h.Mux().Protocols(), openchain.Protocol) }
+	wiring.Of(&a.admissionWired).host = h
 	cfg := &a.node.cfg
 	if !a.mayShareGenesis() {
 		return nil

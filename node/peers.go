@@ -37,15 +37,16 @@ func (n *Node) ForgetPeers(ctx context.Context, id peer.ID) ([]peer.ID, error) {
 	return n.connector.Forget(ctx, id)
 }
 
-// connectPeer implements nodeWires.ConnectPeer.
-func (n *Node) connectPeer(ctx context.Context, entry bootstrap.Entry) ([]peer.ID, error) {
-	if !n.isRunning() {
+// ConnectPeer dials an address once, and returns the peers there that have completed the handshake. If there is
+// none, the error is a *peerwiring.ConnectError. It blocks for less than 30 seconds.
+func (w *nodeWires) ConnectPeer(ctx context.Context, entry bootstrap.Entry) ([]peer.ID, error) {
+	if !w.n.isRunning() {
 		return nil, &peerwiring.ConnectError{Problem: "this node has not started its network yet", Fix: "try again in a moment"}
 	}
-	return wiring.Of(n.connector).Connect(ctx, entry)
+	return wiring.Of(w.n.connector).Connect(ctx, entry)
 }
 
-// isNamedByUser reports whether a bootstrap entry leads to a peer, or connectPeer is dialling it.
+// isNamedByUser reports whether a bootstrap entry leads to a peer, or ConnectPeer is dialling it.
 func (n *Node) isNamedByUser(id peer.ID) bool {
 	return n.connector.Configured(id) || wiring.Of(n.connector).DialSource(id) == peerwiring.FoundByConnect
 }

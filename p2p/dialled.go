@@ -11,8 +11,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// awaitDialled implements the wire AwaitHandshake.
-func (n *Network) awaitDialled(ctx context.Context, id peer.ID) error {
+// AwaitHandshake waits until a peer that has just been dialled has completed the handshake, or says why it will not.
+// The error may be peerwiring.ErrHungUp or that of ctx.
+func (w *wires) AwaitHandshake(ctx context.Context, id peer.ID) error {
+	n := w.n
 	r := n.remote(id)
 	if r == nil {
 		return peerwiring.ErrHungUp

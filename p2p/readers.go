@@ -35,9 +35,11 @@ const agentKey = "AgentVersion" // in the peerstore
 // nodes returns the peers of Handshaked that are not readers.
 func (n *Network) nodes() []peer.ID { return slices.DeleteFunc(n.Handshaked(), n.lacksChain) }
 
-// hasMetNetwork implements the wire HasMetNetwork. The status of a reader can overtake its identify, so a peer that
-// is not identified counts only after a moment. The protocol allows a node to lack identify.
-func (n *Network) hasMetNetwork() bool {
+// HasMetNetwork reports whether a peer of Handshaked is known to be a node, or was named by the user. The status of a
+// reader can overtake its identify, so a peer that is not identified counts only after a moment. The protocol allows a
+// node to lack identify.
+func (w *wires) HasMetNetwork() bool {
+	n := w.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for id, r := range n.remotes {

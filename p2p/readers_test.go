@@ -45,9 +45,9 @@ func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 					t.Fatal(err)
 				}
 				await(t, "the handshake", func() bool { return a.isHandshaked(h.ID()) })
-				atOnce := a.hasMetNetwork()
+				atOnce := wiring.Of(a.Network).HasMetNetwork()
 				time.Sleep(handshakeTimeout)
-				if got := [2]bool{atOnce, a.hasMetNetwork()}; got != row.endsWait {
+				if got := [2]bool{atOnce, wiring.Of(a.Network).HasMetNetwork()}; got != row.endsWait {
 					t.Errorf("want the miner's wait to end %v, got %v", row.endsWait, got)
 				}
 				_, hasClock := a.Clocks()[h.ID()]

@@ -13,17 +13,14 @@ import (
 // block, neither blocks nor waiting transactions. Otherwise a withdrawal in such a block would give different statuses
 // on different nodes, and a waiting record would stay pending for ever.
 
-// wires are the functions that only the other parts of a node call.
-type wires struct {
-	// WouldEnd reports whether a decision for a stored block would be the last one of the ledger.
-	WouldEnd func(chain.Cursor) bool
-}
+// wires has the methods of Finality that only the other parts of a node call.
+type wires struct{ f *Finality }
 
 type wired = wiring.Wires[wires]
 
-// wouldEnd reports whether a decision for a stored block would be the last one. Without mu.
-func (f *Finality) wouldEnd(c chain.Cursor) bool {
-	after, err := f.turnsAfter(c)
+// WouldEnd reports whether a decision for a stored block would be the last one of the ledger. Without mu.
+func (w *wires) WouldEnd(c chain.Cursor) bool {
+	after, err := w.f.turnsAfter(c)
 	return err == nil && ending.HasEnded(after.validators)
 }
 

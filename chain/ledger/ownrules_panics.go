@@ -71,8 +71,10 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 	return why
 }
 
-// blockingPanic returns the remembered block that keeps the ledger from the chain with the most work, or nil.
-func (l *Ledger) blockingPanic() *rulePanic {
+// RulePanic returns the block of a better chain that the ledger cannot pass because a rule of the embedding program
+// has panicked there, or nil. It does not wait for a block that is being added.
+func (w *ledgerWires) RulePanic() *rulePanic {
+	l := w.l
 	for _, p := range l.panics.list() {
 		if p.work.Cmp(l.Tip().Work) <= 0 {
 			break

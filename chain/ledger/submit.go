@@ -9,13 +9,10 @@ import (
 
 // This file has the path of a client's transaction, on which the node's own sync runs beside the work of the validators.
 
-// submitWires are the functions of Transactions that only the other parts of a node call.
+// submitWires is what Transactions offers only to the other parts of a node.
 type submitWires struct {
-	// Submit is AddTransactions for the API, and returns an error or nil for each transaction. It passes those that
-	// are ready to publish before it waits for the disk. producer is the address of this node's blocks, or "".
-	Submit func(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error
-	// TakeUnblocked is like UnblockedTransactions, but returns those of reverted blocks separately.
-	TakeUnblocked func() (reverted, others []*chain.Transaction)
+	p *Transactions
+
 	// NeedsWholeBatch is set if the program has a rule for transactions. A client's batch must then not be split,
 	// because a refusal by that rule also decides about the sender's later transactions.
 	NeedsWholeBatch bool
@@ -23,10 +20,18 @@ type submitWires struct {
 
 type submitWired = wiring.Wires[submitWires]
 
+// TakeUnblocked is like UnblockedTransactions, but returns those of reverted blocks separately.
+func (w *submitWires) TakeUnblocked() (reverted, others []*chain.Transaction) {
+	return w.p.takeUnblocked()
+}
+
 // ownPairWait is how long a lone transaction waits for this node to begin storing a pair.
 const ownPairWait = 5 * time.Millisecond
 
-func (p *Transactions) submit(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error {
+// Submit is AddTransactions for the API, and returns an error or nil for each transaction. It passes those that
+// are ready to publish before it waits for the disk. producer is the address of this node's blocks, or "".
+func (w *submitWires) Submit(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error {
+	p := w.p
 	a := p.add(chain.Source{Origin: chain.FromAPI}, txs)
 	for i, added := range a.results {
 		if added.Ready {

@@ -9,18 +9,14 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
-// wires are the functions that only the other parts of a node call.
-type wires struct {
-	// DropAll empties the Pool, and returns the ids of the transactions that it had.
-	DropAll func() []chain.Hash
-	// DropInvalid removes a transaction that Select has returned, and returns all that were removed, as Expire does.
-	DropInvalid func(id chain.Hash, why error, now time.Time) []*chain.Transaction
-}
+// wires has the methods of a Pool that only the other parts of a node call.
+type wires struct{ p *Pool }
 
 type wired = wiring.Wires[wires]
 
-// dropAll removes all transactions, also from the backlog, because no block will follow. It returns their ids.
-func (p *Pool) dropAll() []chain.Hash {
+// DropAll removes all transactions, also from the backlog, because no block will follow. It returns their ids.
+func (w *wires) DropAll() []chain.Hash {
+	p := w.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	why := Removal{Reason: RemovedExpired}

@@ -127,8 +127,7 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
-	wiring.Of(&p.wired).DropAll = p.dropAll
-	wiring.Of(&p.wired).DropInvalid = p.dropInvalid
+	wiring.Of(&p.wired).p = p
 	return p
 }
 

@@ -170,8 +170,10 @@ func (t *template) add(entries []*entry, paid, priority bool) (all bool, err err
 	return true, nil
 }
 
-// dropInvalid removes a transaction that its caller will not put into a block.
-func (p *Pool) dropInvalid(id chain.Hash, why error, now time.Time) []*chain.Transaction {
+// DropInvalid removes a transaction that Select has returned, and that its caller will not put into a block. It returns
+// all that were removed, as Expire does.
+func (w *wires) DropInvalid(id chain.Hash, why error, now time.Time) []*chain.Transaction {
+	p := w.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e := p.ids[id]

@@ -207,7 +207,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	}
 	db.removeRepairs()
 	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
-	wiring.Of(&s.wired).Scrubbed = func() time.Time { return s.db.Scrubbed() }
+	wiring.Of(&s.wired).s = s
 	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}
 	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v), s.loadUnverified(lock)); err != nil {

@@ -1,14 +1,16 @@
 package wiring
 
 // Wires lets a public type offer functions to other packages of this module, and to nobody else. T is a struct of
-// the owner's package whose fields are those functions. The owner embeds Wires under an unexported name:
+// the owner's package whose methods are those functions. The owner embeds Wires under an unexported name:
 //
-//	type wires struct{ Scrubbed func() time.Time }
+//	type wires struct{ s *Store }
 //	type wired = wiring.Wires[wires]
 //	type Store struct{ wired }
 //
-// Its constructor sets wiring.Of(&s.wired).Scrubbed, and the node calls wiring.Of(s).Scrubbed(). A callback in a Config
-// works the same way, with the roles exchanged.
+//	func (w *wires) Scrubbed() time.Time { return w.s.db.Scrubbed() }
+//
+// Its constructor sets wiring.Of(&s.wired).s, and the node calls wiring.Of(s).Scrubbed(). A function that another part
+// supplies, such as a callback in a Config, is a field of T instead.
 type Wires[T any] struct{ wires *T }
 
 func (w *Wires[T]) wiresOf() *T {

@@ -116,12 +116,13 @@ func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Doc
 	return Parse(m.list, genesis)
 }
 
-// wires are the functions that only the other parts of a node call.
-type wires struct {
-	Offer func(next *Document) error
-}
+// wires has the methods of a List that only the other parts of a node call.
+type wires struct{ l *List }
 
 type wired = wiring.Wires[wires]
+
+// Offer gives the List the document of a peer that this node does not admit.
+func (w *wires) Offer(next *Document) error { return w.l.offer(next) }
 
 // offer takes the list of a peer that this node does not admit, if it has a higher version and the present
 // owner has signed it. The document must come from Ask or Parse, which check its signature.
