@@ -109,7 +109,7 @@ func TestPauseIsRefusedWithItsReason(t *testing.T) {
 	_, err = c.ResumeMiner(ctx)
 	requireProblem(t, err, http.StatusConflict, "--mine=false")
 
-	cfg := toyConfig()
+	cfg := nodetest.Config()
 	cfg.Mine, cfg.Params.Validators = true, chain.Validators{testAddress: 1}
 	_, c = serve(t, openNode(t, cfg))
 	_, err = c.PauseMiner(ctx)

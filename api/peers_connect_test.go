@@ -129,7 +129,5 @@ func TestConnectTellsProgramsWithoutAChainFromNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	requireProblem(t, err, http.StatusConflict, "only as a guest")
-	_, err = connect(func(host.Host) {})
-	requireProblem(t, err, http.StatusConflict, "there is no handshake")
+	requireProblem(t, err, http.StatusConflict, "a libp2p program without /lp2p/status/1")
 }

@@ -88,12 +88,18 @@ func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) 
 		return c.explainHandshake(e, to.ID, err)
 	}
 	isAddressUntried := wasConnected && e.ID != ""
+	remembered := make(chan struct{})
 	c.send(ctx, func(now time.Time) {
+		defer close(remembered)
 		c.poll(now)
 		if !isAddressUntried {
 			c.rememberEntry(e, to.ID)
 		}
 	})
+	select {
+	case <-remembered:
+	case <-ctx.Done(): // The peer is connected all the same, and the next poll remembers it.
+	}
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
+var errLacksStatus = errors.New("it is a libp2p program without " + string(statusProtocol))
+
 // awaitDialled implements the wire AwaitHandshake.
 func (n *Network) awaitDialled(ctx context.Context, id peer.ID) error {
 	r := n.remote(id)
@@ -19,7 +21,8 @@ func (n *Network) awaitDialled(ctx context.Context, id peer.ID) error {
 	}
 	for ctx.Err() == nil {
 		changed := n.Changed()
-		if isOver, err := r.handshakeOutcome(); isOver {
+		lacksStatus := n.isIdentified(id) && !supports(n.host, id, statusProtocol)
+		if isOver, err := r.handshakeOutcome(lacksStatus); isOver {
 			return err
 		}
 		sleep(ctx, retryDelay/4, changed) // A new guest does not close that channel.
@@ -27,19 +30,20 @@ func (n *Network) awaitDialled(ctx context.Context, id peer.ID) error {
 	return ctx.Err()
 }
 
-// handshakeOutcome reports whether the handshake with a peer is over, and why it has failed.
-func (r *remote) handshakeOutcome() (isOver bool, err error) {
+// handshakeOutcome reports whether the handshake with a peer is over, and why it has failed. lacksStatus says
+// that the peer does not list the protocol of the status.
+func (r *remote) handshakeOutcome(lacksStatus bool) (isOver bool, err error) {
 	r.n.mu.Lock()
 	defer r.n.mu.Unlock()
 	switch {
+	case r.guest != nil, lacksStatus && r.Reason == reputation.ReasonNoAnswer:
+		return true, errLacksStatus
 	case r.Reason == reputation.ReasonClosed:
 		return true, peerwiring.ErrHungUp
 	case r.Reason != "" && r.Detail != "":
 		return true, fmt.Errorf("%s: %s", r.Reason, r.Detail)
 	case r.Reason != "":
 		return true, errors.New(string(r.Reason))
-	case r.guest != nil:
-		return true, errors.New("it is a libp2p program without " + string(statusProtocol) + ", so this node serves it only as a guest")
 	}
 	return r.Handshaked, nil
 }
