@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {

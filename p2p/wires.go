@@ -48,7 +48,7 @@ func (w *wires) FetchHashes(ctx context.Context, id peer.ID, locator []chain.Has
 	return w.n.fetchHashes(ctx, id, locator, to, visit)
 }
 
-// BusyLink describes the node's own link if that is full, and otherwise returns nil.
+// BusyLink returns nil unless the node has spent most of the last seconds receiving blocks or headers.
 func (w *wires) BusyLink() *peerwiring.BusyLink { return w.n.client.BusyLink() }
 
 // IsBlockOnItsWay reports whether a producer should wait for a block that a slow link holds up.
