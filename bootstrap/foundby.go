@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 

@@ -3,7 +3,6 @@ package mempool
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
