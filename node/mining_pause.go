@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	userPauseReason = "at the user's request (lp2pnode miner resume ends the pause)"
+	userPauseReason = "at the user's request, until lp2pnode miner resume"
 
 	// A miner follows its policy at once, unless it is submitting a block or waiting after a failure.
 	minerFollowsWithin = 5 * time.Second

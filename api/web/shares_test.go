@@ -29,6 +29,9 @@ func TestNetworkShowsEachMinersShareAsABar(t *testing.T) {
 	want := []string{"anna this node|62.5", "…" + stranger[len(stranger)-8:] + "|25.0", markup + "|12.5"}
 	for _, width := range []int64{desktopWidth, phoneWidth} {
 		b.do(chromedp.EmulateViewport(width, phoneHeight))
+		b.view("#/peers") // The drawing of the nodes takes its width when the view opens.
+		b.view("#/network")
+		b.awaitText("#shares", "the last 8 blocks")
 		bars := eval[[]string](b, `[...document.querySelectorAll("#shares li")].map((li) => {
 			const part = li.querySelector("rect").getBoundingClientRect().width / li.querySelector("svg").getBoundingClientRect().width;
 			return li.firstChild.textContent + "|" + (100 * part).toFixed(1);
