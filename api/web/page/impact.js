@@ -45,6 +45,7 @@ const DOUBTS = {
   records_left_out: "Some records are delayed, because the validators leave them out of their blocks.",
   clock_wrong: WRONG_CLOCK,
   future_tip: WRONG_CLOCK,
+  rule_panicked: "This node cannot follow its network because of a fault in its program, so it may lack the latest records.",
   mining_paused: "Records may be delayed, because this node has paused its mining.",
 };
 
