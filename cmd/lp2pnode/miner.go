@@ -85,7 +85,7 @@ func printShares(out *printer, shares minershares.Shares, turns bool) {
 	out.headings(makerColumn(turns), "BLOCKS", "SHARE", "LAST BLOCK", "NAME").abridge()
 	out.table.CutsLast = true
 	row := func(label string, m minershares.Miner) {
-		out.row(label, m.Blocks, fmt.Sprintf("%5.1f %%", 100*m.Share), ago(time.UnixMilli(int64(m.LastTimestamp))), cmp.Or(m.Name, "-"))
+		out.row(label, m.Blocks, fmt.Sprintf("%.1f %%", 100*m.Share), ago(time.UnixMilli(int64(m.LastTimestamp))), cmp.Or(m.Name, "-"))
 	}
 	for _, m := range listed {
 		label := string(m.Address)

@@ -106,7 +106,7 @@ var minedExamples = []screenExample{
 	{line: "doctor --bootstrap $P2P_ben", mode: query, shows: "our-lab"},
 	{user: "carl", line: "doctor --bootstrap $P2P_anna", mode: query, status: exitFailure, shows: "fix:"},
 	{line: "blocks", mode: query, shows: "清屏.*实验"},
-	{line: "miner", mode: query, shows: "100.0 %"},
+	{line: "miner", mode: query, shows: "50.0 %.*上海"},
 	{line: "miner pause", status: exitFailure, shows: "--mine=false"},
 	{line: "miner resume", status: exitFailure, shows: "--mine=false"},
 	{line: "peers connect $P2P_ben", shows: "上海"},

@@ -208,7 +208,7 @@ func (c *checker) describeSilentLAN() Result {
 	if c.machine.hasOnlyDeadLinks() {
 		return note("%s, but this machine has no link on %s", silence, problems.Names(c.machine.deadLinks()))
 	}
-	return ok("%s; if there is one, multicast does not reach it: use --bootstrap ADDRESS, or lp2pnode peers connect ADDRESS while the node runs", silence)
+	return ok("%s; if there is one, multicast does not reach it: run lp2pnode peers connect ADDRESS or use --bootstrap ADDRESS", silence)
 }
 
 func (c *checker) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result {
