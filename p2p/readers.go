@@ -3,6 +3,8 @@ package p2p
 import (
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
@@ -14,7 +16,28 @@ import (
 // does. The agent cannot decide that, because a program that embeds a node chooses its own. Nor can a refused
 // request, because a node that is starting, busy or damaged refuses some.
 func (n *Network) lacksChain(id peer.ID) bool {
-	return !supports(n.host, id, syncProtocol) && n.isIdentified(id)
+	return n.isIdentified(id) && !n.offersSync(id) // in this order, because identify stores the agent after the protocols
+}
+
+// offersSync reports whether identify has listed sync for a connected peer. The peerstore has only the latest list, which
+// may be that of a reader with the key of a running node, so an earlier list counts while its connection lasts.
+func (n *Network) offersSync(id peer.ID) bool {
+	hasListedSync := func(c network.Conn) bool {
+		_, found := n.syncConns.Load(c)
+		return found
+	}
+	return supports(n.host, id, syncProtocol) || slices.ContainsFunc(n.host.Network().ConnsToPeer(id), hasListedSync)
+}
+
+// noteSync remembers whether the identify of a connection lists sync.
+func (n *Network) noteSync(e event.EvtPeerIdentificationCompleted) {
+	n.mu.Lock() // so that disconnected cannot come between the question and the entry
+	defer n.mu.Unlock()
+	if slices.Contains(e.Protocols, syncProtocol) && !e.Conn.IsClosed() {
+		n.syncConns.Store(e.Conn, nil)
+	} else {
+		n.syncConns.Delete(e.Conn)
+	}
 }
 
 // isIdentified reports whether the peerstore has the result of libp2p's identify, which stores even an empty agent.
@@ -44,7 +67,7 @@ func (w *wires) HasMetNetwork() bool {
 	defer n.mu.Unlock()
 	for id, r := range n.remotes {
 		skipsIdentify := !n.isIdentified(id) && n.cfg.Now().Sub(r.Connected) >= handshakeTimeout
-		isNode := supports(n.host, id, syncProtocol) || skipsIdentify
+		isNode := n.offersSync(id) || skipsIdentify
 		if r.Handshaked && (isNode || n.cfg.Configured(id)) {
 			return true
 		}

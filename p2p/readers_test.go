@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -8,11 +9,75 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
+
+// In a permissioned network, examples/subscribe needs the key of a member, and that member's node may be running.
+func TestReaderWithTheKeyOfAConnectedNodeDoesNotHideIt(t *testing.T) {
+	for _, leaves := range []string{"the reader", "the node"} {
+		t.Run(leaves+" leaves", func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				rules := testRules(t, "readers")
+				a := start(t, newMemory(rules), nil)
+				key := newKey()
+				hosts := map[string]host.Host{}
+				for _, name := range []string{"the node", "the reader"} {
+					h, _ := hostWith(t, HostConfig{Key: key})
+					AnswerStatus(h, rules.Genesis().Hash, name)
+					if name == "the node" {
+						h.SetStreamHandler(syncProtocol, func(st network.Stream) { _ = st.Reset() })
+					}
+					time.Sleep(time.Second) // for libp2p to list the protocols
+					if err := h.Connect(t.Context(), a.info()); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(time.Second) // for identify and the handshake
+					if len(a.nodes()) != 1 {
+						t.Errorf("after %s has connected, the peer is no node", name)
+					}
+					hosts[name] = h
+				}
+
+				_ = hosts[leaves].Close()
+				id := hosts[leaves].ID()
+				await(t, "one connection to end", func() bool { return len(a.host.Network().ConnsToPeer(id)) == 1 })
+				time.Sleep(time.Minute)
+				if isNode := len(a.nodes()) == 1; isNode != (leaves == "the reader") {
+					t.Errorf("after %s has left, the peer is a node: %t", leaves, isNode)
+				}
+			})
+		})
+	}
+}
+
+// identifyingPeerstore completes the identify of a node just after it has answered a question about protocols.
+type identifyingPeerstore struct{ peerstore.Peerstore }
+
+func (s identifyingPeerstore) FirstSupportedProtocol(id peer.ID, protocols ...protocol.ID) (protocol.ID, error) {
+	found, err := s.Peerstore.FirstSupportedProtocol(id, protocols...)
+	return found, errors.Join(err, s.SetProtocols(id, syncProtocol), s.Put(id, agentKey, ""))
+}
+
+type identifyingHost struct{ host.Host }
+
+func (h identifyingHost) Peerstore() peerstore.Peerstore {
+	return identifyingPeerstore{h.Host.Peerstore()}
+}
+
+func TestNodeIsNoReaderWhileItIsBeingIdentified(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		h, _ := hostWith(t, HostConfig{Key: newKey()})
+		n := &Network{host: identifyingHost{h}}
+		if n.lacksChain("a node") {
+			t.Error("it is taken for a reader")
+		}
+	})
+}
 
 func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 	refuseSync := func(h host.Host) { h.SetStreamHandler(syncProtocol, func(st network.Stream) { _ = st.Reset() }) }
