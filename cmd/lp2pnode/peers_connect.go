@@ -65,6 +65,7 @@ func connectEach(ctx context.Context, node *client.Client, entries []bootstrap.E
 
 func printConnected(out *printer, peers []client.Peer) {
 	printPeers(out, peers)
+	out.dropColumns("REASON")
 	for _, p := range peers {
 		if p.Reader {
 			out.printf("\n%s is a program without a chain, so the node does not remember it.\n", out.shortened(p.ID))
