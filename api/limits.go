@@ -11,10 +11,9 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
@@ -113,8 +112,8 @@ func (l *limits) drain() {
 // limiter bounds the requests that are answered at a time, in all and for each address.
 type limiter struct {
 	slots   chan struct{}
-	addrs   *lru.Cache[netip.Addr, chan struct{}] // slots of the latest addresses
-	holders httpguard.Holders                     // of both kinds of slots
+	addrs   lru.Cache[netip.Addr, chan struct{}] // slots of the latest addresses
+	holders httpguard.Holders                    // of both kinds of slots
 	// endsOldest frees a slot for a request by ending the oldest one of the address that has
 	// the most. So no address can shut out others from a stream that clients can resume.
 	endsOldest bool

@@ -1,10 +1,10 @@
 package node
 
 import (
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // keptAddresses is as many peers as the largest profile allows.
@@ -13,7 +13,7 @@ const keptAddresses = 1024
 // peerAddresses remembers the addresses of recent peers. Most requests to the API need those of all peers for
 // Node.CutOff, and Base58 is slow. It is safe for concurrent use.
 type peerAddresses struct {
-	recent *lru.Cache[peer.ID, chain.Address]
+	recent lru.Cache[peer.ID, chain.Address]
 }
 
 func newPeerAddresses() peerAddresses {

@@ -5,13 +5,13 @@ import (
 	"context"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 )
@@ -67,8 +67,8 @@ type translation struct {
 type translator struct {
 	host      host.Host
 	rawBlock  func(chain.Hash) ([]byte, error)
-	messages  *lru.Cache[string, translation] // by message id
-	originals *lru.Cache[string, string]      // message ids, by the announced id of the other form
+	messages  lru.Cache[string, translation] // by message id
+	originals lru.Cache[string, string]      // message ids, by the announced id of the other form
 }
 
 func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *translator {

@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -257,7 +257,7 @@ type slots struct {
 	waiting []*syncStream // guarded by mu; without a request yet, oldest first
 	served  []*syncStream // guarded by mu; oldest first
 
-	slow *lru.Cache[peer.ID, time.Time] // peers that read slowly while others waited, and until when that counts
+	slow lru.Cache[peer.ID, time.Time] // peers that read slowly while others waited, and until when that counts
 }
 
 func newSlots() *slots { return &slots{slow: must(lru.New[peer.ID, time.Time](1024))} }

@@ -6,12 +6,11 @@ import (
 	"slices"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // ErrConflict means that a final block does not descend from the last final one, or that the
@@ -25,9 +24,9 @@ type Finality struct {
 	wired
 
 	ledger    *Ledger
-	turns     *lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
-	conflict  atomic.Pointer[error]         // of decisions, or nil; written under mu
-	decisions []chain.Handover              // whose blocks are not final yet, ascending; guarded by mu
+	turns     lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
+	conflict  atomic.Pointer[error]        // of decisions, or nil; written under mu
+	decisions []chain.Handover             // whose blocks are not final yet, ascending; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
 	// that a quorum has notarized. Written under mu.
 	required atomic.Pointer[chain.Cursor]

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // branchError is the error of a branch that cannot be executed.
@@ -195,7 +194,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 // from the store unpacks a whole block of rows.
 type accounts struct {
 	store  *store.Store
-	recent *lru.Cache[chain.Address, chain.Account]
+	recent lru.Cache[chain.Address, chain.Account]
 }
 
 const keptAccounts = 1 << 15 // about 6 MB

@@ -26,9 +26,8 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
@@ -81,7 +80,7 @@ type Pool struct {
 	orders       map[*entry]struct{} // to the register, if there is one
 
 	minRate minFeeRate
-	removed *lru.Cache[chain.Hash, Removal]
+	removed lru.Cache[chain.Hash, Removal]
 	added   []chain.Hash // a ring of the last keptAdded ids that entered the pool
 	entered uint64       // how many ever did
 	seq     uint64

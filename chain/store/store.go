@@ -97,9 +97,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
@@ -153,7 +153,7 @@ type Store struct {
 	rules   *chain.Rules
 	db      *database
 	onStage func(stage string, d time.Duration)
-	txs     *lru.Cache[chain.Hash, [][]byte] // of the last blocks from which IncludedTransaction took one
+	txs     lru.Cache[chain.Hash, [][]byte] // of the last blocks from which IncludedTransaction took one
 
 	committing sync.Mutex // one Commit at a time; taken before mu
 	keys       publicKeys // of the accounts of recent commits; guarded by committing

@@ -10,10 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 const (
@@ -73,7 +72,7 @@ type fetcher struct {
 	at            chain.Cursor                 // the last block fetched
 	final         chan struct{}                // a block has become final
 	announced     atomic.Pointer[chain.Cursor] // that block, until next takes it
-	organisations *lru.Cache[chain.Address, string]
+	organisations lru.Cache[chain.Address, string]
 	reported      uint64 // the highest final block of any status, or that of the state at the start
 	behind        bool   // the last status was behind the state
 	changes       uint64 // of nodes, at the last check

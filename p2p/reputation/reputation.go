@@ -18,9 +18,10 @@ import (
 	"time"
 	"unicode"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 const (
@@ -70,9 +71,9 @@ type Tracker struct {
 	saving   sync.Mutex // held while a list of bans is saved
 
 	mu      sync.Mutex
-	records *lru.Cache[peer.ID, *record] // guarded by mu
-	bans    map[peer.ID]Ban              // guarded by mu; some have expired, see banMemory
-	counts  map[EventCount]uint64        // guarded by mu; keys have Count 0
+	records lru.Cache[peer.ID, *record] // guarded by mu
+	bans    map[peer.ID]Ban             // guarded by mu; some have expired, see banMemory
+	counts  map[EventCount]uint64       // guarded by mu; keys have Count 0
 }
 
 // New returns a Tracker that starts with the saved bans.

@@ -22,11 +22,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -128,7 +128,7 @@ type Syncer struct {
 	headers  map[peer.ID]*headerSync // owned by Run
 	rotation rotation                // owned by Run, and by the fetch for which it waits
 	stalls   int                     // owned as rotation is; how many fetches in a row awaitStall has ended
-	lacking  *lru.Cache[peer.ID, lack]
+	lacking  lru.Cache[peer.ID, lack]
 	pulls    chan struct{} // holds one for each batch of pulled transactions that is being checked
 
 	blockSize atomic.Int64 // the mean of the last answer with blocks

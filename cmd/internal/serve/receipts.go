@@ -9,12 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
@@ -179,7 +178,7 @@ type shared[T any] struct {
 	slots chan struct{}
 
 	mu     sync.Mutex
-	latest *simplelru.LRU[chain.Hash, *fetched[T]] // guarded by mu
+	latest lru.Cache[chain.Hash, *fetched[T]] // guarded by mu
 }
 
 type fetched[T any] struct {
@@ -190,7 +189,7 @@ type fetched[T any] struct {
 }
 
 func newShared[T any](keep time.Duration) *shared[T] {
-	latest, _ := simplelru.NewLRU[chain.Hash, *fetched[T]](keptBlocks, nil) // the size is valid
+	latest, _ := lru.New[chain.Hash, *fetched[T]](keptBlocks) // the size is valid
 	return &shared[T]{keep: keep, slots: make(chan struct{}, maxFetches), latest: latest}
 }
 

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 const (
@@ -52,9 +52,9 @@ type Caller struct {
 	genesis chain.Hash
 	sign    SignFunc
 
-	relayed  *lru.Cache[chain.Hash, struct{}]   // nonces that this node has sent to all peers
-	requests *lru.Cache[peer.ID, *rate.Limiter] // of each peer, that this node relays
-	relays   chan struct{}                      // holds one for each request that is being relayed
+	relayed  lru.Cache[chain.Hash, struct{}]   // nonces that this node has sent to all peers
+	requests lru.Cache[peer.ID, *rate.Limiter] // of each peer, that this node relays
+	relays   chan struct{}                     // holds one for each request that is being relayed
 
 	calls *rate.Limiter
 	turn  chan struct{} // holds one during Check, and guards the fields below

@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"maps"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // remembered is how many certificates and lists of handovers a Verifier keeps. Each node has its own.
@@ -23,8 +22,8 @@ var ErrOtherChain = errors.New("its transaction is not signed for the node's cha
 // Verifier verifies the receipts of one chain. It is safe for concurrent use.
 type Verifier struct {
 	rules        *chain.Rules
-	handovers    *lru.Cache[chain.Hash, chain.ProofStart] // what holds after each valid list
-	certificates *lru.Cache[certificateKey, struct{}]     // the valid ones
+	handovers    lru.Cache[chain.Hash, chain.ProofStart] // what holds after each valid list
+	certificates lru.Cache[certificateKey, struct{}]     // the valid ones
 }
 
 // certificateKey names a certificate together with the handovers that lead to its validators.
