@@ -74,7 +74,7 @@ func (l *Ledger) trimToEnd() error {
 	last := l.Final().Height
 	for l.Tip().Tip.Height > last && !l.store.ReadOnly() {
 		height := l.Tip().Tip.Height
-		_, err := l.revertTo(height-min(height-last, trimStep), chain.Source{Origin: chain.FromFinality})
+		err := l.revertTo(height-min(height-last, trimStep), chain.Source{Origin: chain.FromFinality})
 		if err != nil {
 			return unlessDamaged(fmt.Errorf("revert the blocks above the last one, block %d: %w", last, err))
 		}

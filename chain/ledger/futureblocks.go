@@ -147,11 +147,14 @@ func (f *FutureBlocks) revertBatch() (more bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read header %s: %w", old.Hash, err)
 	}
-	batch, err := f.ledger.revertTo(max(lowest, old.Height-min(old.Height, revertStep)), record.Source)
+	tip, err := f.ledger.store.Block(old.Hash)
 	if err != nil {
+		return false, fmt.Errorf("read block %s: %w", old.Hash, err)
+	}
+	if err := f.ledger.revertTo(max(lowest, old.Height-min(old.Height, revertStep)), record.Source); err != nil {
 		return false, err
 	}
-	f.add(record.Source, batch.Revert[0].Block, f.ledger.verifier.dueAt(&old))
+	f.add(record.Source, tip, f.ledger.verifier.dueAt(&old))
 	f.ledger.changed.send()
 	return true, nil
 }

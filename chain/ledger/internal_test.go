@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,4 +64,15 @@ func TestLockReportsHowLongItIsHeld(t *testing.T) {
 			t.Errorf("got a free lock held for %s, want 0", l.held())
 		}
 	})
+}
+
+func TestBranchIsReadInTheOrderOfItsHashesAndKeepsItsOwn(t *testing.T) {
+	var calls []byte
+	got, err := readInHashOrder([]chain.Hash{{3}, {1}, {4}, {2}}, func(hash chain.Hash) (byte, error) {
+		calls = append(calls, hash[0])
+		return hash[0], nil
+	})
+	if err != nil || !slices.Equal(calls, []byte{1, 2, 3, 4}) || !slices.Equal(got, []byte{3, 1, 4, 2}) {
+		t.Errorf("got %v and %v, from reads in the order %v", got, err, calls)
+	}
 }

@@ -45,7 +45,7 @@ func (f *Finality) Recover(r chain.Recovery) error {
 	}
 	on, err := f.ledger.store.OnBestChain(decision.Block())
 	if on {
-		_, err = f.ledger.revertTo(r.Height-1, chain.Source{Origin: chain.FromFinality})
+		err = f.ledger.revertTo(r.Height-1, chain.Source{Origin: chain.FromFinality})
 	}
 	if err != nil {
 		return err

@@ -58,15 +58,18 @@ func (l *Ledger) prepareSwitch(origin chain.Origin, to chain.Cursor, staged []st
 
 // executeBranch is reorgTo for the result of branchTo. With mu held.
 func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []stagedBlock) (store.Batch, *overlay, error) {
-	var batch store.Batch
 	accounts := newOverlay(l.accounts.get)
-	for height := l.Tip().Tip.Height; height > fork.Height; height-- {
-		r, err := l.store.BlockWithUndoData(height)
-		if err != nil {
-			return batch, accounts, err
-		}
+	reverted, err := l.blocksAbove(fork.Height)
+	if err != nil {
+		return store.Batch{}, accounts, err
+	}
+	for _, r := range reverted {
 		accounts.undo(r.Diff)
-		batch.Revert = append(batch.Revert, r)
+	}
+	batch := store.Batch{Revert: reverted, Apply: make([]store.ConnectedBlock, 0, len(branch))}
+	blocks, err := readInHashOrder(branch, func(hash chain.Hash) (*chain.Block, error) { return l.block(hash, staged) })
+	if err != nil {
+		return batch, accounts, err
 	}
 	at, err := l.StateAt(fork.Hash)
 	if err != nil {
@@ -74,10 +77,7 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 	}
 	history := at.History()
 	for i, hash := range branch {
-		b, err := l.block(hash, staged)
-		if err != nil {
-			return batch, accounts, err
-		}
+		b := blocks[i]
 		diff, err := l.rules.VerifyAndExecute(b, accounts.get)
 		if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
 			return batch, accounts, &branchError{branch[i:], err}
@@ -95,19 +95,20 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 }
 
 // revertTo reverts the blocks of the best chain above a height. They stay stored. With mu held.
-func (l *Ledger) revertTo(height uint64, src chain.Source) (batch store.Batch, err error) {
+func (l *Ledger) revertTo(height uint64, src chain.Source) error {
 	hash, err := l.store.HashAt(height)
 	if err != nil {
-		return batch, err
+		return err
 	}
 	to, err := l.StateAt(hash)
 	if err != nil {
-		return batch, err
+		return err
 	}
-	if batch, _, err = l.reorgTo(to.Tip.Cursor(), nil); err != nil {
-		return batch, err
+	batch, _, err := l.reorgTo(to.Tip.Cursor(), nil)
+	if err != nil {
+		return err
 	}
-	return batch, l.commit(src, batch, to)
+	return l.commit(src, batch, to)
 }
 
 // branchTo returns the blocks that lead to a block from the best chain, lowest first, and

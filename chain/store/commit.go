@@ -58,7 +58,8 @@ type Batch struct {
 
 // size returns about how many bytes the rows take. A batch that has to grow copies them.
 func (b *Batch) size() int {
-	size := 4 << 10
+	const revertedBytes, appliedBytes = 112, 232 // of the rows of an empty block that is stored already
+	size := 4<<10 + revertedBytes*len(b.Revert) + appliedBytes*max(len(b.Apply)-len(b.Put), 0)
 	for _, p := range b.Put {
 		size += len(p.Block.Raw()) * 7 / 4 // 1.6 for transfers, 1.75 for empty blocks
 	}
@@ -304,15 +305,26 @@ func (w *writer) connectBlock(a *ConnectedBlock) error {
 	if b.PrevHash != w.tip.Hash || b.Height != w.tip.Height+1 {
 		return fmt.Errorf("the tip is %d %s", w.tip.Height, w.tip.Hash)
 	}
-	if !w.put[b.Hash] {
-		if _, err := w.disk.get(hashKey(headerRow, b.Hash)); err != nil {
-			return err
-		}
+	if err := w.requireStored(b); err != nil {
+		return err
 	}
 	if want := completedNodes(b.Height); len(want) != len(a.Nodes) {
 		return fmt.Errorf("want %d nodes of the history tree, got %d", len(want), len(a.Nodes))
 	}
 	return w.connect(a)
+}
+
+// requireStored returns ErrNotFound unless a block is in this batch or on disk. It asks the row of the block's height first,
+// because those of a branch are neighbours, whereas its headers are spread over all tables.
+func (w *writer) requireStored(b *chain.Block) error {
+	if w.put[b.Hash] {
+		return nil
+	}
+	if _, err := w.disk.get(siblingKey(b.Height, b.Hash)); err == nil {
+		return nil
+	}
+	_, err := w.disk.get(hashKey(headerRow, b.Hash))
+	return err
 }
 
 // connect writes the rows that a block has on the best chain, without accounts.

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 
@@ -162,5 +163,41 @@ func TestCommitRefusesBatchesThatDoNotFit(t *testing.T) {
 	same(t, s, blocks[1], blocks[1].path())
 	if _, err := s.BlockInfo(blocks[3].Hash); !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %v, want ErrNotFound", err)
+	}
+}
+
+func TestRowsOfAReorgOfEmptyBlocksFitTheirEstimate(t *testing.T) {
+	c := newToy(t, "toy")
+	s := open(t, vfs.NewMem(), c.rules)
+	old, side := c.chain(t, c.genesis, 300, 0), c.chain(t, c.genesis, 300, 0)
+	commit(t, s, change(c.genesis, old[299], slices.Concat(old, side)...))
+	reorg := change(old[299], side[299])
+	w := newWriter(view{s.db, s.rules}, s.db.newBatch(0))
+	succeed(t, w.change(&reorg))
+	if got, estimate := w.batch.Len(), reorg.size(); got > estimate || got < estimate*3/4 {
+		t.Errorf("the rows take %d bytes, and the estimate is %d", got, estimate)
+	}
+}
+
+func TestOnlyAStoredBlockCanBeApplied(t *testing.T) {
+	c := newToy(t, "toy")
+	next := c.on(t, c.genesis, 0)
+	header, height := hashKey(headerRow, next.Hash), siblingKey(next.Height, next.Hash)
+	for name, row := range map[string]struct {
+		missing [][]byte
+		want    error
+	}{
+		"a stored block":                {nil, nil},
+		"without the row of its height": {[][]byte{height}, nil},
+		"an unknown block":              {[][]byte{height, header}, ErrNotFound},
+	} {
+		s := open(t, vfs.NewMem(), c.rules)
+		commit(t, s, change(c.genesis, c.genesis, next))
+		for _, key := range row.missing {
+			succeed(t, s.db.Delete(key, nil))
+		}
+		if err := s.Commit(change(c.genesis, next)); !errors.Is(err, row.want) {
+			t.Errorf("%s: want %v, got %v", name, row.want, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package defaults
 
 import (
+	"os"
 	"runtime/debug"
 	"sync/atomic"
 )
@@ -30,15 +31,26 @@ func LimitHeap(heap, cache int64, memory uint64) {
 // liftedLimit is the limit during LiftHeapLimit, or 0 if this package does not limit the heap.
 var liftedLimit atomic.Int64
 
+// liftedGCPercent is the pace of the collector during LiftHeapLimit. At Go's default, garbage would double the heap.
+const liftedGCPercent = 25
+
 // LiftHeapLimit lets the heap take half of the memory, for work that has to hold more than the usual limit. Above its limit, the
-// collector never rests, which makes such work many times slower. It changes nothing unless LimitHeap has set the limit.
+// collector never rests, which makes such work many times slower. Unless GOGC is set, it also has garbage collected sooner. It
+// changes nothing unless LimitHeap has set the limit.
 func LiftHeapLimit() (restore func()) {
 	lifted := liftedLimit.Load()
 	if lifted == 0 {
 		return func() {}
 	}
 	usual := debug.SetMemoryLimit(lifted)
-	return func() { debug.SetMemoryLimit(usual) }
+	if os.Getenv("GOGC") != "" {
+		return func() { debug.SetMemoryLimit(usual) }
+	}
+	pace := debug.SetGCPercent(liftedGCPercent)
+	return func() {
+		debug.SetMemoryLimit(usual)
+		debug.SetGCPercent(pace)
+	}
 }
 
 // HeapBesideCache returns the limit of the Go heap without what LimitHeap has added for the cache.

@@ -48,3 +48,27 @@ func TestOnlyTheProgramsOwnHeapLimitIsLifted(t *testing.T) {
 		t.Errorf("the limit is %d while it is lifted, and then %d", got, after)
 	}
 }
+
+func TestGarbageIsCollectedSoonerWhileTheLimitIsLifted(t *testing.T) {
+	const usual = 70
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	defer debug.SetGCPercent(debug.SetGCPercent(usual))
+	for name, row := range map[string]struct {
+		lifted int64
+		gogc   string
+		want   int
+	}{
+		"the program":          {4096 * mib, "", liftedGCPercent},
+		"the user's own pace":  {4096 * mib, "70", usual},
+		"an embedding program": {0, "", usual},
+	} {
+		t.Setenv("GOGC", row.gogc)
+		liftedLimit.Store(row.lifted)
+		restore := LiftHeapLimit()
+		during := debug.SetGCPercent(row.want)
+		restore()
+		if after := debug.SetGCPercent(usual); during != row.want || after != usual {
+			t.Errorf("%s: the pace is %d while the limit is lifted, and then %d", name, during, after)
+		}
+	}
+}
