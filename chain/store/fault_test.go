@@ -349,10 +349,7 @@ func TestDamagedLogIsReported(t *testing.T) {
 	}
 	logs := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 	path := dataDir + "/" + databaseName + "/" + slices.Max(logs)
-	size, lost := int64(0), 0
-	if info, err := mem.Stat(path); err == nil {
-		size = info.Size()
-	}
+	size, lost := int64(len(recordsOf(t, mem, path))), 0
 	for at := int64(0); at < size; at += 30 * int64(min(step(t), 20)) {
 		files := crashed()
 		flip(t, files, path, at)

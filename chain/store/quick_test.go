@@ -221,7 +221,7 @@ func TestBackupThatLacksTheNewestBlocksIsRefused(t *testing.T) {
 	s := open(t, files, c.rules)
 	extend(t, s, c, c.genesis, 3) // only the memory and the log have them
 	log := slices.Max(filesOf(t, files, ".log"))
-	flip(t, files, log, sizeOf(t, files, log)-100)
+	flip(t, files, log, int64(len(recordsOf(t, files, log)))-100)
 	for dir, backup := range map[string]func(context.Context, string, func(uint64, uint64)) (chain.State, error){"/quick": s.QuickBackup, "/full": s.Backup} {
 		if got, err := backup(t.Context(), dir, nil); err == nil || !strings.Contains(err.Error(), chainDir) {
 			t.Errorf("%s: got a copy up to block %d of 3, and %v", dir, got.Tip.Height, err)

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,9 @@ func harm(t *testing.T, disk vfs.FS, path, how string, rng *rand.Rand) {
 	defer f.Close()
 	content, err := io.ReadAll(f)
 	check(t, err)
+	if strings.HasSuffix(path, ".log") { // The zeros after its records mean nothing.
+		content = bytes.TrimRight(content, "\x00")
+	}
 	switch at := rng.IntN(max(len(content), 1)); {
 	case how == "delete":
 		err = disk.Remove(path)

@@ -75,6 +75,9 @@ func (n *Node) readFile(file string) []byte {
 // harm damages a file for good. It prefers the end, which has what is newest.
 func (n *Node) harm(file, how string, rng *rand.Rand) {
 	content := n.readFile(file)
+	if path.Ext(file) == ".log" { // The zeros after its records mean nothing.
+		content = bytes.TrimRight(content, "\x00")
+	}
 	at := rng.IntN(max(len(content), 1))
 	if rng.IntN(2) == 0 {
 		at = max(at, len(content)-1-rng.IntN(200))

@@ -29,4 +29,5 @@ func discardLog(path string, f vfs.File) vfs.File {
 
 type discardedFile struct{ vfs.File }
 
-func (discardedFile) Write(b []byte) (int, error) { return len(b), nil }
+func (discardedFile) Write(b []byte) (int, error)            { return len(b), nil }
+func (discardedFile) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
