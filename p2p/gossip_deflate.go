@@ -37,7 +37,7 @@ func (h deflatingHost) NewStream(ctx context.Context, id peer.ID, protocols ...p
 	if err != nil || st.Protocol() != deflatedProtocol {
 		return st, err
 	}
-	return &deflatingStream{st, deflate.NewWriter(st), h.Peerstore()}, nil
+	return &deflatingStream{optionalStream{st, h.Peerstore()}, deflate.NewWriter(st)}, nil
 }
 
 // SetStreamHandler implements host.Host.
@@ -49,21 +49,27 @@ func (h deflatingHost) SetStreamHandler(id protocol.ID, handle network.StreamHan
 	h.Host.SetStreamHandler(id, func(st network.Stream) { handle(&inflatingStream{st, deflate.NewReader(st)}) })
 }
 
-type deflatingStream struct {
+// optionalStream is a stream that this node has opened with a protocol that older peers lack.
+type optionalStream struct {
 	network.Stream
-	writer    *deflate.Writer
 	protocols peerstore.ProtoBook
 }
 
-// Read is how GossipSub waits for the end of the stream. libp2p opens a stream with a protocol that the peer has once
-// listed, and does not wait for its confirmation. A peer that was downgraded since then refuses the protocol, or resets
+// Read forgets that the peer has the protocol unless the peer confirms it. libp2p opens a stream with a protocol that the peer
+// has once listed, and does not wait for its confirmation. A peer that was downgraded since then refuses the protocol, or resets
 // the stream at its first bytes. If its identify fails too, libp2p would choose the same protocol again each time.
-func (s *deflatingStream) Read(b []byte) (int, error) {
+func (s optionalStream) Read(b []byte) (int, error) {
 	if _, err := s.Stream.Read(nil); err != nil { // An empty read waits only for the confirmation.
-		_ = s.protocols.RemoveProtocols(s.Conn().RemotePeer(), deflatedProtocol) // A peerstore in memory cannot fail.
+		_ = s.protocols.RemoveProtocols(s.Conn().RemotePeer(), s.Protocol()) // A peerstore in memory cannot fail.
 		return 0, err
 	}
 	return s.Stream.Read(b)
+}
+
+// deflatingStream is GossipSub's outbound stream, which GossipSub reads only to wait for its end.
+type deflatingStream struct {
+	optionalStream
+	writer *deflate.Writer
 }
 
 func (s *deflatingStream) Write(frame []byte) (int, error) { return s.writer.Write(frame) }

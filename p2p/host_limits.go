@@ -95,7 +95,7 @@ func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
 		l.Memory = max(l.Memory, int64(l.Streams)*window)
 	}
 	for id, perPeer := range map[protocol.ID]int{
-		statusProtocol: 8, transactionsProtocol: 8, directProtocol: 4, pulseProtocol: 4,
+		statusProtocol: 8, transactionsProtocol: 8, deflatedTxProtocol: 8, directProtocol: 4, pulseProtocol: 4,
 		syncProtocol: 4 * slotsPerPeer, compressedProtocol: 4 * slotsPerPeer, finalityProtocol: 4 * slotsPerPeer,
 	} {
 		base := func(streams int) rcmgr.BaseLimit {

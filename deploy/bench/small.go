@@ -3,6 +3,7 @@ package main
 // smallMachines returns the benchmarks of what a node costs on a metered link and a small machine.
 func smallMachines() []suite {
 	const idle, traffic, backup = "BenchmarkIdleTraffic", "BenchmarkRecordTraffic", "BenchmarkFullBackup"
+	const relay = "BenchmarkRelayedBytes"
 	return []suite{
 		lan(),
 		{"./deploy/system", "BenchmarkAbsentPeer", "1x", []row{
@@ -16,6 +17,11 @@ func smallMachines() []suite {
 			{what: "the same at one such record a second, GB a day", run: traffic + "/lone", result: "GB-a-day", noGoal: true, needs: "Linux, and ss"},
 			{what: "at 20 records a second, GB a day", run: traffic + "/rate=20", result: "GB-a-day", noGoal: true, needs: "Linux, and ss"},
 			{what: "the same with --pace 1s, GB a day", run: traffic + "/pace", result: "GB-a-day", noGoal: true, needs: "Linux, and ss"},
+		}},
+		{"./deploy/system", relay, "3x", []row{
+			{what: "bytes of a relayed transfer for each of 3 peers, 1,000 in a request", run: relay + "/batch", result: "B-per-peer", max: 400, needs: "Linux, and ss"},
+			{what: "the same, one in a request", run: relay + "/single", result: "B-per-peer", max: 400, needs: "Linux, and ss"},
+			{what: "the same for a lone transfer", run: relay + "/lone", result: "B-per-peer", noGoal: true, needs: "Linux, and ss"},
 		}},
 		{"./deploy/system", backup, "3x", []row{
 			{what: "full backup of 300,000 records: processor time, against 0899b08, s", run: backup, result: "cpu-s", reference: "release-cpu-s", ratio: "of-release", max: 0.45, needs: "Linux, and a clone with the full history"},

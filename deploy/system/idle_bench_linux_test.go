@@ -49,8 +49,19 @@ func BenchmarkIdleTraffic(b *testing.B) {
 }
 
 // bytesByConnection returns what the kernel has counted at each end of the TCP connections between the nodes.
-func bytesByConnection(b *testing.B, n loadTarget) map[string]int {
+func bytesByConnection(b *testing.B, n endpoints) map[string]int {
 	const headers = 14 + 20 + 32 // of Ethernet, IPv4, and TCP with timestamps
+	return countTCP(b, n, headers)
+}
+
+// endpoints are the processes of a network, each with the address of its API.
+type endpoints interface {
+	size() int
+	endpoint(i int) (api string, pid int)
+}
+
+// countTCP is bytesByConnection with so many bytes of headers for each segment.
+func countTCP(b *testing.B, n endpoints, headers int) map[string]int {
 	out, err := exec.Command("ss", "--tcp", "--info", "--numeric", "--processes", "--oneline", "state", "established").Output()
 	if err != nil {
 		b.Fatal(err)

@@ -10,8 +10,8 @@ import (
 // emptyDeflateBlock is a stored block without content.
 const emptyDeflateBlock = "\x00\x00\x00\xff\xff"
 
-// writeCompressedGossip sends each peer streams that break the rules of compression, by turns with streams that keep
-// them and carry one of the messages. It runs until ctx ends.
+// writeCompressedGossip sends each peer streams of gossip and of transactions that break the rules of compression, by turns
+// with streams that keep them and carry one of the messages. It runs until ctx ends.
 func (b *Bad) writeCompressedGossip(ctx context.Context, messages [][]byte) {
 	// A new stream of gossip replaces the last one, so these go out halfway between those without compression.
 	if sleep(ctx, time.Second/4) != nil {
@@ -27,6 +27,7 @@ func (b *Bad) writeCompressedGossip(ctx context.Context, messages [][]byte) {
 		}
 		for _, p := range b.host.Network().Peers() {
 			b.write(ctx, p, deflatedProtocol, stream)
+			b.write(ctx, p, deflatedTxProtocol, stream)
 		}
 	})
 }

@@ -293,3 +293,51 @@ func BenchmarkMemoryOfAPeer(b *testing.B) {
 		runtime.KeepAlive(writers)
 	}
 }
+
+func TestReaderKnowsWhetherItsBytesEndInAFlush(t *testing.T) {
+	rng := rand.New(rand.NewPCG(10, 11))
+	message := vote(rng)
+	wire := written(t, message)
+	for name, row := range map[string]struct {
+		in   io.Reader
+		want bool
+	}{
+		"no bytes":                  {bytes.NewReader(nil), true},
+		"a message":                 {bytes.NewReader(wire), true},
+		"a message, byte by byte":   {iotest.OneByteReader(bytes.NewReader(wire)), true},
+		"all but the last byte":     {bytes.NewReader(wire[:len(wire)-1]), false},
+		"the beginning of the next": {bytes.NewReader(append(slices.Clone(wire), 0)), false},
+	} {
+		r := NewReader(row.in)
+		if _, err := io.ReadAll(r); err != nil || r.IsFlushed() != row.want {
+			t.Errorf("%s: got %t and %v", name, r.IsFlushed(), err)
+		}
+	}
+}
+
+func TestReaderHasBufferedBytesUntilItsLastMessage(t *testing.T) {
+	rng := rand.New(rand.NewPCG(12, 13))
+	r := NewReader(bytes.NewReader(written(t, vote(rng), vote(rng))))
+	for _, want := range []bool{true, false} {
+		if _, err := r.Read(make([]byte, pieceSize)); err != nil || (r.Buffered() > 0) != want {
+			t.Errorf("%d bytes are buffered, want some: %t; %v", r.Buffered(), want, err)
+		}
+	}
+}
+
+func TestWriterStoresWhatExceedsItsBudget(t *testing.T) {
+	rng := rand.New(rand.NewPCG(14, 15))
+	var wire bytes.Buffer
+	var content []byte
+	w := NewWriterWithBudget(&wire, 2*int64(len(vote(rng))))
+	for i, wantStored := range []bool{false, false, true, true} {
+		message := vote(rng)
+		content = append(content, message...)
+		if _, err := w.Write(message); err != nil || bytes.Contains(wire.Bytes(), message) != wantStored {
+			t.Errorf("message %d: want it stored: %t; %v", i, wantStored, err)
+		}
+	}
+	if got, err := io.ReadAll(NewReader(&wire)); err != nil || !bytes.Equal(got, content) {
+		t.Errorf("got %q and %v", got, err)
+	}
+}

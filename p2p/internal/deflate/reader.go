@@ -18,6 +18,8 @@ const (
 	maxAllowance = 128 << 10
 	// maxWithoutContent is how many bytes in a row may yield nothing.
 	maxWithoutContent = 64 << 10
+	// flushMark is the last four bytes of an empty stored block.
+	flushMark = 0x0000ffff
 )
 
 // ErrInvalid is the error of a stream that is no DEFLATE, or that breaks the bounds.
@@ -31,16 +33,25 @@ var (
 // Reader decompresses a stream. It is not safe for concurrent use.
 type Reader struct {
 	meter   meter
-	content io.Reader // decodes what meter reads
-	err     error     // the result of all further reads
+	ahead   *bufio.Reader // of meter
+	content io.Reader     // decodes ahead
+	err     error         // the result of all further reads
 }
 
 // NewReader returns a Reader for a new stream.
 func NewReader(in io.Reader) *Reader {
-	r := &Reader{meter: meter{in: in}}
-	r.content = flate.NewReader(bufio.NewReaderSize(&r.meter, readAhead))
+	r := &Reader{meter: meter{in: in, tail: flushMark}}
+	r.ahead = bufio.NewReaderSize(&r.meter, readAhead)
+	r.content = flate.NewReader(r.ahead)
 	return r
 }
+
+// Buffered returns how many bytes the Reader has taken from the stream, but not decoded yet.
+func (r *Reader) Buffered() int { return r.ahead.Buffered() }
+
+// IsFlushed reports whether the bytes that the Reader has taken from the stream end as a flush does, or are none.
+// Otherwise the writer has certainly not finished its message. The stream's own Read may call it.
+func (r *Reader) IsFlushed() bool { return r.meter.tail == flushMark }
 
 // Read returns content. It returns io.EOF after a final block, and if the stream ends at any other byte. Any other error
 // either wraps ErrInvalid, or is that of the stream.
@@ -69,8 +80,9 @@ func (r *Reader) Read(b []byte) (int, error) {
 // meter counts the bytes of a stream.
 type meter struct {
 	in             io.Reader
-	allowance      int // bytes of content that the Reader may still return
-	withoutContent int // bytes since the Reader last returned content
+	allowance      int    // bytes of content that the Reader may still return
+	withoutContent int    // bytes since the Reader last returned content
+	tail           uint32 // the last four bytes of the stream so far, big-endian
 }
 
 // Read is called only when the decoder has used up all earlier bytes.
@@ -81,5 +93,8 @@ func (m *meter) Read(b []byte) (int, error) {
 	n, err := m.in.Read(b)
 	m.allowance = min(m.allowance+maxRatio*n, maxAllowance)
 	m.withoutContent += n
+	for _, c := range lastBytes(b[:n], 4) {
+		m.tail = m.tail<<8 | uint32(c)
+	}
 	return n, err
 }

@@ -13,6 +13,7 @@ package deflate
 import (
 	"bytes"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/klauspost/compress/flate"
@@ -40,21 +41,26 @@ type Writer struct {
 	out     io.Writer
 	history []byte // the last historySize bytes of content
 	credit  int    // bytes of content that the stream has paid for, but not carried yet
+	budget  int64  // bytes of content that may still be compressed
 }
 
 // NewWriter returns a Writer for a new stream.
-func NewWriter(out io.Writer) *Writer {
-	return &Writer{out: out, history: make([]byte, 0, historySize)}
+func NewWriter(out io.Writer) *Writer { return NewWriterWithBudget(out, math.MaxInt64) }
+
+// NewWriterWithBudget returns a Writer that compresses only within the first budget bytes of content, and stores the rest.
+func NewWriterWithBudget(out io.Writer, budget int64) *Writer {
+	return &Writer{out: out, history: make([]byte, 0, historySize), budget: budget}
 }
 
 // Write sends a message so that a Reader returns all of it without waiting for the next one. It compresses only a
 // message that fits into one piece. Larger ones come under full load, when the processor is the limit and not the link.
 func (w *Writer) Write(message []byte) (int, error) {
-	isSmall := len(message) <= pieceSize
+	w.budget -= int64(len(message))
+	compress := len(message) <= pieceSize && w.budget >= 0
 	for part := range slices.Chunk(message, maxWrite) {
 		var wire bytes.Buffer
 		for piece := range slices.Chunk(part, pieceSize) {
-			w.encode(&wire, piece, isSmall)
+			w.encode(&wire, piece, compress)
 		}
 		if _, err := w.out.Write(wire.Bytes()); err != nil {
 			return 0, err
