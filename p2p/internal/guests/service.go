@@ -16,7 +16,6 @@ import (
 	"log/slog"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -26,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/lru"
 )
 
 // The topics on which a guest may publish. It can read only the first one.
@@ -68,7 +68,7 @@ type Service struct {
 	cfg    Config
 	key    ed25519.PrivateKey
 	author peer.ID
-	frames *lru.Cache[chain.Hash, func() ([]byte, error)]
+	frames lru.Cache[chain.Hash, func() ([]byte, error)]
 	checks chan struct{} // has a value for each message that is being checked
 }
 
