@@ -6,6 +6,7 @@ import (
 	"compress/flate"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -255,4 +256,29 @@ func TestCompressedWritesThatArriveTogetherAreReadTogether(t *testing.T) {
 			t.Errorf("got %q after %s", got, time.Since(began))
 		}
 	})
+}
+
+// The decoder returns its content whenever its window of 32 KiB is full, and so before it has read the flush that follows.
+func TestCompressedLineIsNotHeldBackAtTheEndOfTheWindow(t *testing.T) {
+	const window = 32 << 10
+	for name, budget := range map[string]int64{"compressed": window, "stored": 0} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				line := fmt.Appendf(nil, "%511d\n", 1)
+				in := connectOver(t, 1e9, false).readerOfWrites(t, func(st network.Stream) error {
+					w := deflate.NewWriterWithBudget(st, budget)
+					for range window / len(line) {
+						must(w.Write(line))
+					}
+					time.Sleep(30 * time.Second)
+					return nil
+				})
+				began := time.Now()
+				must(io.ReadAtLeast(in, make([]byte, 2*window), window))
+				if waited := time.Since(began); waited > time.Second {
+					t.Errorf("the last line has waited for %s", waited)
+				}
+			})
+		})
+	}
 }

@@ -315,12 +315,12 @@ func TestReaderKnowsWhetherItsBytesEndInAFlush(t *testing.T) {
 	}
 }
 
-func TestReaderHasBufferedBytesUntilItsLastMessage(t *testing.T) {
+func TestReaderHasMoreUntilItsLastMessage(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 13))
 	r := NewReader(bytes.NewReader(written(t, vote(rng), vote(rng))))
 	for _, want := range []bool{true, false} {
-		if _, err := r.Read(make([]byte, pieceSize)); err != nil || (r.Buffered() > 0) != want {
-			t.Errorf("%d bytes are buffered, want some: %t; %v", r.Buffered(), want, err)
+		if _, err := r.Read(make([]byte, pieceSize)); err != nil || r.HasMore() != want {
+			t.Errorf("want more: %t; %v", want, err)
 		}
 	}
 }

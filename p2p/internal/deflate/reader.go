@@ -20,6 +20,8 @@ const (
 	maxWithoutContent = 64 << 10
 	// flushMark is the last four bytes of an empty stored block.
 	flushMark = 0x0000ffff
+	// maxFlushBytes is how many bytes can follow the content of a message: the code that ends its block, and an empty block.
+	maxFlushBytes = 2 + len(emptyBlock)
 )
 
 // ErrInvalid is the error of a stream that is no DEFLATE, or that breaks the bounds.
@@ -46,8 +48,9 @@ func NewReader(in io.Reader) *Reader {
 	return r
 }
 
-// Buffered returns how many bytes the Reader has taken from the stream, but not decoded yet.
-func (r *Reader) Buffered() int { return r.ahead.Buffered() }
+// HasMore reports whether the Reader has taken the beginning of further content from the stream. A few undecoded bytes do not
+// show that, because the decoder returns its content whenever its window is full, and so before it has read a flush that follows.
+func (r *Reader) HasMore() bool { return r.ahead.Buffered() > maxFlushBytes }
 
 // IsFlushed reports whether the bytes that the Reader has taken from the stream end as a flush does, or are none.
 // Otherwise the writer has certainly not finished its message. The stream's own Read may call it.
