@@ -59,7 +59,7 @@ func (c *Client) ForgetPeers(ctx context.Context, id string) ([]string, error) {
 
 // ConnectRequest is the body of POST /v1/admin/peers.
 type ConnectRequest struct {
-	Address string `json:"address" maxLength:"1024" doc:"one address as in --bootstrap: a host name or IP address with an optional port, or a multiaddr"`
+	Address string `json:"address" maxLength:"1024" doc:"one address, in any form of a bootstrap address: a host name or IP address with an optional port, or a multiaddr"`
 }
 
 // ConnectPeer makes the node dial one address in any form of --bootstrap, and returns the peers there that have

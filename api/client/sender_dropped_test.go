@@ -129,7 +129,7 @@ func TestResumedPaymentGetsTheFeeOfANewOne(t *testing.T) {
 		"a chosen fee":               {amount: 5, oldFee: 2, fee: new(uint64(7)), want: 7, warning: "raised from 2 to 7"},
 		"a lower chosen fee":         {amount: 5, oldFee: 2, fee: new(uint64(1)), want: 2},
 		"a chosen fee is too low":    {amount: 5, minFee: 100, fee: new(uint64(1)), warning: "below this node's minimum"},
-		"an unusually high fee":      {amount: 5, minFee: 11_000, warning: "resume it with --fee"},
+		"an unusually high fee":      {amount: 5, minFee: 11_000, warning: "set the fee yourself"},
 		"the balance pays for both":  {amount: 993, fee: new(uint64(7)), want: 7, warning: "raised"},
 		"the balance is too low":     {amount: 994, fee: new(uint64(7)), warning: "would need 1001 coins"},
 		"a later payment is dropped": {amount: 5, later: 995, minFee: 1, want: 1, warning: "raised"},

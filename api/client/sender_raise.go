@@ -132,7 +132,7 @@ func (d *driver) warnOfKeptFee(it *item, why error) {
 	it.job.hasKeptFee = true
 	text := fmt.Sprintf("transaction %s keeps its fee of %d for now: %v", it.Transaction.ID(), it.Transaction.Fee, why)
 	if CodeOf(why) == CodeHighFee {
-		text += " (to pay that much, resume it with --fee)"
+		text += " (to pay that much, resume it again and set the fee yourself)"
 	}
 	d.client.warn(Diagnosis{Code: CodeUnderpaid, Detail: text})
 }

@@ -24,14 +24,14 @@ var mayNameFlags = []string{
 	"chain/record/*.go", "internal/recoveries/recoveries.go",
 	// Advice that crosses HTTP, where the caller gets only the text.
 	"api/admin.go", "api/auth.go", "api/organisations.go", "api/pool.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
-	"node/admission.go", "node/members/members.go",
+	"node/admission.go", "node/members/members.go", "node/mining_pause.go",
 	// The fixes of health checks and of doctor, and lines of the node's log.
 	"bootstrap/remembered.go", "bootstrap/wanted.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
 	"node/founding.go", "node/internal/health/*.go", "node/internal/condition/table.go", "internal/problems/problems.go",
 	"node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go", "node/internal/hashlimit/hashlimit.go",
-	"node/mining.go",
+	"node/mining.go", "node/guests.go", "p2p/guests.go",
 	// Command lines that are data.
-	"internal/group/ballot/open.go", "internal/group/founding/state.go", "node/nodetest/nodetest.go",
+	"internal/group/ballot/open.go", "internal/group/founding/state.go", "internal/records/sendhook/command.go", "node/nodetest/nodetest.go",
 	// Errors of applications, which report does not see. They are about the node's flags.
 	"node/app/app.go", "node/app/explain.go",
 }

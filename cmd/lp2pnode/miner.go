@@ -47,6 +47,9 @@ addresses, so the table does not prove that nobody has the majority.`,
 		if err != nil {
 			return err
 		}
+		if err := s.CheckComplete(); err != nil { // The height of a node under repair is not that of its chain.
+			return err
+		}
 		shares, err := minershares.Count(ctx, node.Headers, s.Height, *blocks)
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ import (
 
 // routesWithoutChain are the routes whose answers do not depend on the chain, or that report the repair.
 // The sweep holds every other route of the OpenAPI document to the answer of a whole node, or to status 503.
-var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|genesis|predecessors|sign-in|admin/(bans|members|peers|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
+var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|genesis|predecessors|sign-in|admin/(bans|members|miner/\w+|peers|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
 
 // queries has the parameters that a route requires.
 var queries = map[string]string{
@@ -49,7 +49,7 @@ var readingCommands = []string{
 	"backup {new}", "backup {new} --quick", "chain verify", "chain export {new}", "chain explain {id}",
 	"checkpoint publish {new} --origin example.org/log --once",
 	"find {file}", "history contract", "records", "records --from north", "receipt {id}", "tx {id}",
-	"block latest", "block 2", "blocks", "forks", "pool", "account {address}",
+	"block latest", "block 2", "blocks", "forks", "miner", "pool", "account {address}",
 	"writer list", "writer list north", "organisation list", "validator list",
 	"verify {receipt} --file {file}", "records --from {address} --gapless --receipts {new}", "records --follow",
 }

@@ -358,8 +358,8 @@ func (o *options) setProfile(name string) error {
 			o.values[setting] = value{fmt.Sprint(size.Of(o.memory)), v.source, where}
 		}
 	}
-	if !o.given("max-guests") && p.Guests != defaults.Laptop.Guests {
-		o.values["max-guests"] = value{strconv.Itoa(p.Guests), fromDefault, "profile " + name}
+	if v := o.values["max-guests"]; v.text != "" && !o.given("max-guests") && p.Guests != defaults.Laptop.Guests {
+		o.values["max-guests"] = value{strconv.Itoa(p.Guests), v.source, "profile " + name}
 	}
 	o.heap, o.node.SyncAhead = p.Heap(o.memory), p.SyncAhead(o.memory)
 	return err

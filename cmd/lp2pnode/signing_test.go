@@ -152,7 +152,7 @@ func runSigningTable(t *testing.T, kind chainKinds) {
 // commandsWithoutARow sign nothing for the chain or the member list of a running node. A group stands for all its commands.
 var commandsWithoutARow = []string{
 	"account", "backup", "ban", "block", "blocks", "completion", "config", "doctor", "explain", "find", "forks", "genesis", "help", "history",
-	"invite list", "invite revoke", "key", "member list", "open", "organisation list", "peers", "pool", "receipt", "records", "restore", "status",
+	"invite list", "invite revoke", "key", "member list", "miner", "open", "organisation list", "peers", "pool", "receipt", "records", "restore", "status",
 	"token", "tx", "validator address", "validator list", "verify", "version", "watch", "writer list",
 	"chain explain", "chain export", "chain forget", "chain import", "chain list", "chain rollback", "chain submit", "chain use", "chain verify",
 
