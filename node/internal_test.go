@@ -56,7 +56,7 @@ func TestRefusedConnectionsAreCounted(t *testing.T) {
 	}
 	defer n.Close()
 	refused := 0.0
-	for range 100 {
+	for range 100 + cfg.MaxGuests {
 		scope, err := n.host.Network().ResourceManager().OpenConnection(network.DirInbound, true, multiaddr.StringCast("/ip4/203.0.113.7/tcp/1000"))
 		if err != nil {
 			refused++

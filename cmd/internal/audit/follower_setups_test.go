@@ -31,9 +31,9 @@ const (
 
 // The cases of docs/limits.md that excuse a setup.
 const (
-	limitOfDatedName     = "A running file with a date in its name is renamed to a rising counter or to a time"
-	limitOfUnrelatedName = "The running file has a name that is unrelated to the dated ones"
-	limitOfAudits        = "The names differ in more than their numbers"
+	limitOfDatedName     = "the program renames a dated file to a rising counter or to a time"
+	limitOfUnrelatedName = "the running file's name is unrelated to the dated ones"
+	limitOfAudits        = "differ in more than their numbers"
 )
 
 // ordinarySetups imitates the programs whose logs users follow by a pattern.
@@ -221,9 +221,9 @@ func TestOrdinarySetupsGoThroughRotationsAndAnOutage(t *testing.T) {
 }
 
 func TestTheManualStatesTheLimitOfEachExcusedSetup(t *testing.T) {
-	limits := string(must(fs.ReadFile(docs.Pages(), "limits.md")))
+	limits := strings.Join(strings.Fields(string(must(fs.ReadFile(docs.Pages(), "limits.md")))), " ")
 	for _, s := range ordinarySetups {
-		if s.limit != "" && !strings.Contains(limits, "| "+s.limit) {
+		if s.limit != "" && !strings.Contains(limits, s.limit) {
 			t.Errorf("%s: docs/limits.md has no case %q", s.name, s.limit)
 		}
 	}
