@@ -13,10 +13,10 @@ import (
 // A node gets each transaction from two or three peers, and little more than its signature and its addresses is new
 // to a stream. So both directions of a stream of transactions are compressed if the peer offers that (protocol §8).
 
-// maxCompressedTxBytes is how much of its content each direction of a stream compresses. That is about 27,000 transfers in
+// maxCompressedTxBytes is how much of its content each direction of a stream compresses. That is about 13,500 transfers in
 // the half minute that a stream lasts. Beyond that rate the processor is the limit and not the link, and compressing every
 // copy would take about a tenth of it.
-const maxCompressedTxBytes = 8 << 20
+const maxCompressedTxBytes = 4 << 20
 
 // withStream opens a stream of transactions, which is compressed if possible, and hands it to use. It resets the stream
 // if ctx ends or use fails.
