@@ -47,9 +47,6 @@ func (r *remote) isStranger() bool {
 // hostAsGuest is called with the result of each status exchange, and reports whether the peer is a guest from now on.
 // If the peer could be one, but is not admitted, refusal says why.
 func (r *remote) hostAsGuest(ctx context.Context, tasks *sync.WaitGroup, failure error) (isGuest bool, refusal string) {
-	if failure == nil {
-		return false, ""
-	}
 	n := r.n
 	n.mu.Lock()
 	wasGuest, isStranger, isRouted := r.guest != nil, r.isStranger(), r.isRouted

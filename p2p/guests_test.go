@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -334,6 +335,21 @@ func TestGuestThatNeverReadsHoldsUpNobodyAndLosesItsPlace(t *testing.T) {
 		time.Sleep(time.Minute)
 		if a.isGuest(stuck.host.ID()) || !a.isGuest(reading.host.ID()) || a.log.count("has not read a block") != 1 {
 			t.Error("want only the guest that does not read to leave")
+		}
+	})
+}
+
+func TestStatusThatWaitsInAQueueKeepsAGuestButMakesNone(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "guests")
+		a, _ := startHosting(t, newMemory(rules), 2)
+		b := start(t, newMemory(rules), nil)
+		b.dial(t, a)
+		guest := newSubscriber(t).visit(t, a)
+		for id, want := range map[peer.ID]bool{guest.host.ID(): true, b.host.ID(): false} {
+			if got, _ := a.remote(id).hostAsGuest(t.Context(), new(sync.WaitGroup), peerstream.ErrTooSlow); got != want {
+				t.Errorf("want a guest: %v, got %v", want, got)
+			}
 		}
 	})
 }
