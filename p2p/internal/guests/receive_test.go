@@ -27,7 +27,7 @@ func TestMessagesOfTheTwoTopicsAreChecked(t *testing.T) {
 				t.Errorf("want %+v, got %+v", want, s.checked)
 			}
 		})
-		if s.logged("dropped") != 1 || s.logged(errUnknownTopic.Error()) != 1 {
+		if s.logged("dropped") != 1 || s.logged(errUnknownTopic.Error()) != 1 || s.logged("topic=") != 0 {
 			t.Errorf("want one line about the topic, got:\n%s", &s.log)
 		}
 	})
