@@ -341,6 +341,20 @@ func TestReplacementOfAWaitingPaymentWarnsOnlyIfTheOutboxFillsItsGap(t *testing.
 	}
 }
 
+func TestNewTransactionWarnsThatItTakesTheNonceBeforeAWaitingPayment(t *testing.T) {
+	first := newTestNode(t).sender(client.SenderConfig{})
+	pay(t, first, 5, "missing")
+	n := newTestNode(t)
+	if _, err := n.api.Submit(t.Context(), pay(t, first, 7, "waiting")); err != nil {
+		t.Fatal(err)
+	}
+	warnings := n.warnings(client.CodeReleasesPayments)
+	pay(t, n.sender(client.SenderConfig{}), 1, "new")
+	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "takes that nonce") {
+		t.Errorf("want one warning, got %q", *warnings)
+	}
+}
+
 func TestWarningAboutAForwardedPaymentNamesTheResumeAndNoPaymentThatTheNodeHas(t *testing.T) {
 	cfg := client.SenderConfig{Dir: t.TempDir()}
 	first := newTestNode(t).sender(cfg)
