@@ -49,7 +49,9 @@ func (r *remote) isStranger() bool {
 func (r *remote) hostAsGuest(ctx context.Context, tasks *sync.WaitGroup, failure error) (isGuest bool, refusal string) {
 	n := r.n
 	n.mu.Lock()
-	wasGuest, isStranger, isRouted := r.guest != nil, r.isStranger(), r.isRouted
+	wasGuest := r.guest != nil
+	isStranger := r.isStranger()
+	isRouted := r.isRouted
 	n.mu.Unlock()
 	if wasGuest && n.client.isHeldUp(r.ID, failure) { // The request waits behind a block, which has a timeout of its own.
 		return true, ""
