@@ -409,6 +409,9 @@ func answers(err error, self peer.ID) []peer.AddrInfo {
 // Reason returns the cause of a failed dial or lookup in one short line.
 func Reason(err error) string { return reasonAt(nil, err) }
 
+// notMultistream is the error of go-multistream for an answer in another protocol, such as that of an HTTP server.
+const notMultistream = "message did not have trailing newline"
+
 // reasonAt is Reason for a peer with some addresses. The line begins with the error of the first, which is its main address.
 func reasonAt(addrs []ma.Multiaddr, err error) string {
 	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
@@ -439,6 +442,9 @@ func reasonAt(addrs []ma.Multiaddr, err error) string {
 		}
 		if peerstream.IsClosedEarly(e.Cause) {
 			text = "the connection was closed before the handshake, so that node may be full"
+		}
+		if text == notMultistream {
+			text = "a program answers, but does not speak libp2p, so this may be the port of the API"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.
 		if _, dates, expired := strings.Cut(text, "certificate has expired or is not yet valid"); expired {

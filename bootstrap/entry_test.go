@@ -78,6 +78,7 @@ func TestInvalidEntryIsReportedInOneLine(t *testing.T) {
 		"10.0.1:9470":                                        "neither a host name, an IP address",
 		"9470":                                               "neither a host name, an IP address",
 		"what ever":                                          "neither a host name",
+		"10.0.0.5:65536":                                     "the port is above 65535",
 		"10.0.0.5:port":                                      "port",
 		"/ip4/10.0.0.5/tcp/1/" + strings.Repeat("x", 2000): "longer than 1024 bytes",
 	} {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -76,6 +78,17 @@ func TestCertificateFromTheFutureIsBlamedOnTheClocks(t *testing.T) {
 	addr := ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/udp/%d/quic-v1", listener.Addr().(*net.UDPAddr).Port))
 	err = hostWithOptions(t, libp2p.NoListenAddrs).Connect(t.Context(), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{addr}})
 	if got := Reason(err); !strings.Contains(got, "the clocks of the two machines differ") {
+		t.Errorf("got %q for the error %v", got, err)
+	}
+}
+
+func TestDialOfAnHTTPServerSuggestsThatItIsTheAPI(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+
+	entry := entries(t, server.Listener.Addr().String())[0]
+	_, err := entry.FindPeers(t.Context(), newHost(t, newKey(t), "0"), nil)
+	if got := Reason(err); !strings.Contains(got, "does not speak libp2p, so this may be the port of the API") {
 		t.Errorf("got %q for the error %v", got, err)
 	}
 }
