@@ -77,7 +77,11 @@ func printShares(out *printer, shares minershares.Shares, turns bool) {
 		out.row("blocks", "none yet after genesis")
 		return
 	}
-	out.row("blocks", fmt.Sprintf("the last %d, from height %d to %d", shares.Blocks, shares.FromHeight, shares.ToHeight))
+	counted := fmt.Sprintf("the last %d, from height %d to %d", shares.Blocks, shares.FromHeight, shares.ToHeight)
+	if shares.Blocks == 1 {
+		counted = fmt.Sprintf("the last one, at height %d", shares.ToHeight)
+	}
+	out.row("blocks", counted)
 	out.printf("\n")
 	rows := len(shares.Miners)
 	if out.isAbridged() {
