@@ -88,6 +88,9 @@ func parseEntry(text string) (Entry, error) {
 	}
 	addr, err := ma.NewMultiaddr(full)
 	if err != nil {
+		if hasInvalidPort(full) { // The library's error is so long that its cause would be cut off.
+			err = errors.New("the port is not a number from 1 to 65535")
+		}
 		return Entry{}, err
 	}
 	where, id := peer.SplitAddr(addr)
@@ -100,6 +103,18 @@ func parseEntry(text string) (Entry, error) {
 	return Entry{Text: text, Addr: where, ID: id}, checkAddr(where)
 }
 
+var portOfMultiaddr = regexp.MustCompile(`/(?:tcp|udp)/([^/]*)`)
+
+// hasInvalidPort reports whether the text of a multiaddr has a first port that is not a number of 16 bits.
+func hasInvalidPort(text string) bool {
+	match := portOfMultiaddr.FindStringSubmatch(text)
+	if match == nil {
+		return false
+	}
+	_, err := strconv.ParseUint(match[1], 10, 16)
+	return err != nil
+}
+
 // wrongIP matches what is meant as an IP address: no host name ends with a number.
 var wrongIP = regexp.MustCompile(`(^|\.)\d+$`)
 
@@ -110,9 +125,6 @@ func fromHostPort(text string) (string, error) {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = strings.Trim(text, "[]"), defaultPort
-	}
-	if _, err := strconv.ParseUint(port, 10, 16); errors.Is(err, strconv.ErrRange) {
-		return "", errors.New("the port is above 65535")
 	}
 	ip, err := netip.ParseAddr(host)
 	_, notID := peer.Decode(text)

@@ -66,7 +66,7 @@ func TestInvalidEntryIsReportedInOneLine(t *testing.T) {
 		"/ip4/10.0.0.5/tcp/0":                                "no port",
 		"/ip4/10.0.0.5/p2p/" + someID:                        "no port",
 		"/ip4/10.0.0.5/udp/9470":                             "no protocol after the UDP port",
-		"/ip4/10.0.0.5/tcp/99999":                            "99999",
+		"/ip4/10.0.0.5/tcp/99999":                            "the port is not a number from 1 to 65535",
 		"/ipv4/10.0.0.5/tcp/9470":                            "unknown protocol ipv4",
 		"/unix/tmp/socket":                                   "/unix/tmp/socket is not an address",
 		"/":                                                  "empty multiaddr",
@@ -78,8 +78,11 @@ func TestInvalidEntryIsReportedInOneLine(t *testing.T) {
 		"10.0.1:9470":                                        "neither a host name, an IP address",
 		"9470":                                               "neither a host name, an IP address",
 		"what ever":                                          "neither a host name",
-		"10.0.0.5:65536":                                     "the port is above 65535",
-		"10.0.0.5:port":                                      "port",
+		"10.0.0.5:65536":                                     "the port is not a number from 1 to 65535",
+		"10.0.0.5:port":                                      "the port is not a number from 1 to 65535",
+		"10.0.0.5:-1":                                        "the port is not a number from 1 to 65535",
+		"/ip4/10.0.0.5/udp/65536/quic-v1":                    "the port is not a number from 1 to 65535",
+		"/ip4/10.0.0.300/tcp/65535":                          "for protocol ip4",
 		"/ip4/10.0.0.5/tcp/1/" + strings.Repeat("x", 2000): "longer than 1024 bytes",
 	} {
 		_, err := ParseEntries([]string{"/ip4/10.0.0.1/tcp/1", text})
