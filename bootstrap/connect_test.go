@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -113,6 +115,21 @@ func TestFailedConnectSaysWhyAndLeavesNothingToDial(t *testing.T) {
 	r.stop()
 	if len(r.book.peers)+len(a.Peerstore().Addrs(absent))+len(a.Network().Peers()) > 0 {
 		t.Errorf("got the book %v, the addresses %v and the peers %v", r.book.peers, a.Peerstore().Addrs(absent), a.Network().Peers())
+	}
+}
+
+func TestConnectToAnHTTPServerAdvisesThePortForPeers(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	r := startDialler(t, newHost(t, newKey(t), "0"), Config{}, nil)
+	withoutID := entries(t, server.Listener.Addr().String())[0]
+	withID := entries(t, withoutID.Addr.String()+"/p2p/"+randomPeerID().String())[0]
+	for _, e := range []Entry{withoutID, withID} {
+		_, err := wiring.Of(r.Connector).Connect(t.Context(), e)
+		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || !strings.Contains(failure.Fix, "port for peers (9470") {
+			t.Errorf("%s: got %v", e.Text, err)
+		}
 	}
 }
 

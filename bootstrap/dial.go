@@ -412,6 +412,9 @@ func Reason(err error) string { return reasonAt(nil, err) }
 // notMultistream is the error of go-multistream for an answer in another protocol, such as that of an HTTP server.
 const notMultistream = "message did not have trailing newline"
 
+// isOtherProtocol reports whether a program has answered a dial in another protocol. The library has no value for this error.
+func isOtherProtocol(err error) bool { return strings.Contains(err.Error(), notMultistream) }
+
 // reasonAt is Reason for a peer with some addresses. The line begins with the error of the first, which is its main address.
 func reasonAt(addrs []ma.Multiaddr, err error) string {
 	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
@@ -443,7 +446,7 @@ func reasonAt(addrs []ma.Multiaddr, err error) string {
 		if peerstream.IsClosedEarly(e.Cause) {
 			text = "the connection was closed before the handshake, so that node may be full"
 		}
-		if text == notMultistream {
+		if isOtherProtocol(cause) {
 			text = "a program answers, but does not speak libp2p, so this may be the port of the API"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.
