@@ -89,7 +89,7 @@ func parseEntry(text string) (Entry, error) {
 	addr, err := ma.NewMultiaddr(full)
 	if err != nil {
 		if hasInvalidPort(full) { // The library's error is so long that its cause would be cut off.
-			err = errors.New("the port is not a number from 1 to 65535")
+			err = errInvalidPort
 		}
 		return Entry{}, err
 	}
@@ -103,7 +103,9 @@ func parseEntry(text string) (Entry, error) {
 	return Entry{Text: text, Addr: where, ID: id}, checkAddr(where)
 }
 
-var portOfMultiaddr = regexp.MustCompile(`/(?:tcp|udp)/([^/]*)`)
+var errInvalidPort = errors.New("the port is not a number from 1 to 65535")
+
+var portOfMultiaddr = regexp.MustCompile(`^/[^/]*/[^/]*/(?:tcp|udp)/([^/]*)`)
 
 // hasInvalidPort reports whether the text of a multiaddr has a first port that is not a number of 16 bits.
 func hasInvalidPort(text string) bool {
@@ -160,8 +162,11 @@ func checkAddr(addr ma.Multiaddr) error {
 	default:
 		return fmt.Errorf("%s is not an address", first.String())
 	}
-	if len(addr) < 2 || !slices.Contains([]int{ma.P_TCP, ma.P_UDP}, addr[1].Code()) || addr[1].Value() == "0" {
+	if len(addr) < 2 || !slices.Contains([]int{ma.P_TCP, ma.P_UDP}, addr[1].Code()) {
 		return errors.New("no port")
+	}
+	if addr[1].Value() == "0" {
+		return errInvalidPort
 	}
 	if addr[1].Code() == ma.P_UDP && len(addr) < 3 {
 		return errors.New("no protocol after the UDP port, such as /quic-v1")

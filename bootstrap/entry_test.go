@@ -63,7 +63,7 @@ func TestInvalidEntryIsReportedInOneLine(t *testing.T) {
 		"/ip6/fe80::1/tcp/9470":                              "fe80::1 cannot be dialled",
 		"/ip4/10.0.0.5":                                      "no port",
 		"/ip4/10.0.0.5/tcp/1/p2p/" + someID + "/p2p-circuit": "no peer id after /p2p-circuit",
-		"/ip4/10.0.0.5/tcp/0":                                "no port",
+		"/ip4/10.0.0.5/tcp/0":                                "the port is not a number from 1 to 65535",
 		"/ip4/10.0.0.5/p2p/" + someID:                        "no port",
 		"/ip4/10.0.0.5/udp/9470":                             "no protocol after the UDP port",
 		"/ip4/10.0.0.5/tcp/99999":                            "the port is not a number from 1 to 65535",
@@ -82,6 +82,7 @@ func TestInvalidEntryIsReportedInOneLine(t *testing.T) {
 		"10.0.0.5:port":                                      "the port is not a number from 1 to 65535",
 		"10.0.0.5:-1":                                        "the port is not a number from 1 to 65535",
 		"/ip4/10.0.0.5/udp/65536/quic-v1":                    "the port is not a number from 1 to 65535",
+		"/dns4/tcp/tcp/9470/p2p/bad":                         "for protocol p2p",
 		"/ip4/10.0.0.300/tcp/65535":                          "for protocol ip4",
 		"/ip4/10.0.0.5/tcp/1/" + strings.Repeat("x", 2000): "longer than 1024 bytes",
 	} {
