@@ -5,25 +5,18 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	mrand "math/rand/v2"
-	"net"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/lp2pnode/lp2pnode/internal/peerstream"
-	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
@@ -295,22 +288,6 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	}
 }
 
-// particularFix returns the advice for a failed dial if the peer may be full, and otherwise "".
-func particularFix(err error) string {
-	if peerstream.IsClosedEarly(err) {
-		return problems.MayBeFull
-	}
-	return ""
-}
-
-// lacksRoute reports whether this machine has no route to any TCP address of a failed dial.
-func lacksRoute(err error) bool {
-	failed, ok := errors.AsType[*swarm.DialError](err)
-	return ok && errors.Is(err, syscall.ENETUNREACH) && !slices.ContainsFunc(failed.DialErrors, func(e swarm.TransportError) bool {
-		return !isDirectQUIC(e.Address) && !errors.Is(e.Cause, syscall.ENETUNREACH)
-	})
-}
-
 // explainOthers says who has answered in place of p at the address of an entry that names p.
 func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.AddrInfo) {
 	for _, other := range others {
@@ -322,15 +299,6 @@ func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.Add
 			return
 		}
 	}
-}
-
-// explainOther describes a peer that has answered in place of the one that the user wants.
-func (c *Connector) explainOther(other peer.AddrInfo) (problem, fix string) {
-	at := other.Addrs[0]
-	if other.ID == c.host.ID() {
-		return fmt.Sprintf("%s leads to this node itself", at), "use an address at which other machines reach that peer; lp2pnode status shows one there"
-	}
-	return fmt.Sprintf("another peer answers at %s", at), fmt.Sprintf("check who runs the node there; to accept it, write %s/p2p/%s", at, other.ID)
 }
 
 // replacePeer handles another peer at an address of p: the address now belongs to the peer
@@ -385,75 +353,4 @@ func randomPeerID() peer.ID {
 	_, public, _ := crypto.GenerateEd25519Key(rand.Reader) // rand.Reader never fails
 	id, _ := peer.IDFromPublicKey(public)                  // nor does this, for Ed25519
 	return id
-}
-
-// answers returns the peers that answered in place of the one that was dialled.
-func answers(err error, self peer.ID) []peer.AddrInfo {
-	var failed *swarm.DialError
-	if !errors.As(err, &failed) {
-		return nil
-	}
-	var found []peer.AddrInfo
-	for _, e := range failed.DialErrors {
-		var mismatch sec.ErrPeerIDMismatch
-		switch {
-		case errors.As(e.Cause, &mismatch):
-			found = append(found, peer.AddrInfo{ID: mismatch.Actual, Addrs: []ma.Multiaddr{e.Address}})
-		case errors.Is(e.Cause, swarm.ErrDialToSelf):
-			found = append(found, peer.AddrInfo{ID: self, Addrs: []ma.Multiaddr{e.Address}})
-		}
-	}
-	return found
-}
-
-// Reason returns the cause of a failed dial or lookup in one short line.
-func Reason(err error) string { return reasonAt(nil, err) }
-
-// notMultistream is the error of go-multistream for an answer in another protocol, such as that of an HTTP server.
-const notMultistream = "message did not have trailing newline"
-
-// isOtherProtocol reports whether a program has answered a dial in another protocol. The library has no value for this error.
-func isOtherProtocol(err error) bool { return strings.Contains(err.Error(), notMultistream) }
-
-// reasonAt is Reason for a peer with some addresses. The line begins with the error of the first, which is its main address.
-func reasonAt(addrs []ma.Multiaddr, err error) string {
-	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
-		return unsigned.Error()
-	}
-	var failed *swarm.DialError
-	switch {
-	case err == nil:
-		return "no peer answered"
-	case errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &failed):
-		return "no answer in time"
-	case !errors.As(err, &failed) || len(failed.DialErrors) == 0:
-		return oneLine(err)
-	}
-	isMain := func(e swarm.TransportError) bool { return len(addrs) > 0 && e.Address.Equal(addrs[0]) }
-	dials := slices.SortedStableFunc(slices.Values(failed.DialErrors), func(a, b swarm.TransportError) int {
-		return trueFirst(isMain(a), isMain(b))
-	})
-	var parts []string
-	for _, e := range dials[:min(3, len(dials))] {
-		cause := e.Cause
-		for errors.Unwrap(cause) != nil {
-			cause = errors.Unwrap(cause)
-		}
-		text := oneLine(cause)
-		if failure, ok := errors.AsType[net.Error](e.Cause); ok && failure.Timeout() {
-			text = "no answer in time"
-		}
-		if peerstream.IsClosedEarly(e.Cause) {
-			text = "the connection was closed before the handshake, so that node may be full"
-		}
-		if isOtherProtocol(cause) {
-			text = "a program answers, but does not speak libp2p, so this may be the port of the API"
-		}
-		// Only QUIC uses certificates. A node makes its own when it starts.
-		if _, dates, expired := strings.Cut(text, "certificate has expired or is not yet valid"); expired {
-			text = "the clocks of the two machines differ by more than an hour" + dates
-		}
-		parts = append(parts, e.Address.String()+": "+text)
-	}
-	return strings.Join(parts, "; ")
 }
