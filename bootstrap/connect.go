@@ -22,7 +22,6 @@ const (
 	connectLookup  = 15 * time.Second // of that time, so that one silent address of a name leaves some for the others
 
 	handshakeFix = "check that the address is that of a node of this chain, and read the log of that node"
-	peerPortFix  = "use that node's port for peers (" + defaultPort + " by default), which lp2pnode status shows there"
 )
 
 // Connect dials the peers at an address once, and returns those that have completed the handshake. If there is none,
@@ -130,10 +129,8 @@ func (c *Connector) explainDial(err error) error {
 		return connectError(Reason(err), signerFix)
 	case lacksRoute(err):
 		return connectError(Reason(err), noRouteFix)
-	case isOtherProtocol(err):
-		return connectError(Reason(err), peerPortFix)
 	}
-	return connectError(Reason(err), cmp.Or(particularFix(err), addressFix))
+	return connectError(Reason(err), cmp.Or(entryFix(err), addressFix))
 }
 
 // explainHandshake says why a peer that has answered has not completed the handshake.

@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
@@ -127,7 +128,7 @@ func TestConnectToAnHTTPServerAdvisesThePortForPeers(t *testing.T) {
 	withID := entries(t, withoutID.Addr.String()+"/p2p/"+randomPeerID().String())[0]
 	for _, e := range []Entry{withoutID, withID} {
 		_, err := wiring.Of(r.Connector).Connect(t.Context(), e)
-		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || !strings.Contains(failure.Fix, "port for peers (9470") {
+		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || failure.Fix != problems.WrongPort {
 			t.Errorf("%s: got %v", e.Text, err)
 		}
 	}

@@ -250,6 +250,9 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		longest = min(longest, p.distantWait(now))
 	}
 	p.problem, p.fix = reasonAt(p.dialAddrs(), err), particularFix(err)
+	if p.configured {
+		p.fix = entryFix(err)
+	}
 	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
 		longest = shortWait
 		p.fix = signerFix

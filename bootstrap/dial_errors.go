@@ -29,6 +29,14 @@ func particularFix(err error) string {
 	return ""
 }
 
+// entryFix is particularFix for an address that the user has given, and may have got wrong.
+func entryFix(err error) string {
+	if peerstream.IsOtherProtocol(err) {
+		return problems.WrongPort
+	}
+	return particularFix(err)
+}
+
 // lacksRoute reports whether this machine has no route to any TCP address of a failed dial.
 func lacksRoute(err error) bool {
 	failed, ok := errors.AsType[*swarm.DialError](err)
@@ -68,12 +76,6 @@ func answers(err error, self peer.ID) []peer.AddrInfo {
 // Reason returns the cause of a failed dial or lookup in one short line.
 func Reason(err error) string { return reasonAt(nil, err) }
 
-// notMultistream is the error of go-multistream for an answer in another protocol, such as that of an HTTP server.
-const notMultistream = "message did not have trailing newline"
-
-// isOtherProtocol reports whether a program has answered a dial in another protocol. The library has no value for this error.
-func isOtherProtocol(err error) bool { return strings.Contains(err.Error(), notMultistream) }
-
 // reasonAt is Reason for a peer with some addresses. The line begins with the error of the first, which is its main address.
 func reasonAt(addrs []ma.Multiaddr, err error) string {
 	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
@@ -105,7 +107,7 @@ func reasonAt(addrs []ma.Multiaddr, err error) string {
 		if peerstream.IsClosedEarly(e.Cause) {
 			text = "the connection was closed before the handshake, so that node may be full"
 		}
-		if isOtherProtocol(cause) {
+		if peerstream.IsOtherProtocol(cause) {
 			text = "a program answers, but does not speak libp2p, so this may be the port of the API"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.

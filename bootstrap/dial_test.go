@@ -2,6 +2,8 @@ package bootstrap
 
 import (
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -89,6 +91,19 @@ func TestNodeWhoseConnectionsAreClosedIsToldThatThePeerMayBeFull(t *testing.T) {
 		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, "/ip4/127.0.0.1/tcp/"+port+id)})
 		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
 		if m := r.Missing()[0]; m.Fix != problems.MayBeFull || !r.log.has("WARN", "may be full", "--max-peers") {
+			t.Errorf("got %+v", m)
+		}
+	}
+}
+
+func TestEntryThatLeadsToAnHTTPServerGetsAdviceAboutThePort(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	address := entries(t, server.Listener.Addr().String())[0].Addr.String()
+	for _, id := range []string{"", "/p2p/" + randomPeerID().String()} {
+		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, address+id)})
+		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
+		if m := r.Missing()[0]; m.Fix != problems.WrongPort {
 			t.Errorf("got %+v", m)
 		}
 	}

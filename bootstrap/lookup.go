@@ -176,7 +176,7 @@ func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error
 		addrs = append(addrs, entryAddr{addr: info.Addrs[0], id: info.ID})
 	}
 	for _, failed := range unanswered {
-		addrs = append(addrs, entryAddr{addr: failed.addr, id: e.idAt(failed.addr), problem: Reason(failed.err), fix: particularFix(failed.err)})
+		addrs = append(addrs, entryAddr{addr: failed.addr, id: e.idAt(failed.addr), problem: Reason(failed.err), fix: entryFix(failed.err)})
 	}
 	c.setAddrs(e, addrs)
 	for _, info := range found {

@@ -44,3 +44,6 @@ func RemovedDetail(organisation string) string {
 // MayBeFull is the advice for a dial whose connection is closed before the handshake.
 const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise its --max-peers, or give another node with --bootstrap or lp2pnode peers connect; " +
 	"otherwise check that the address leads to the p2p port of a running node"
+
+// WrongPort is the advice for an address of the user at which a program answers that does not speak libp2p.
+const WrongPort = "use one of the addresses that lp2pnode status shows on that node; the default p2p port is 9470"

@@ -165,6 +165,8 @@ func dialFixOn(system string, err error) string {
 		return "check the spelling, or use the IP address"
 	case peerstream.IsClosedEarly(err):
 		return problems.MayBeFull
+	case peerstream.IsOtherProtocol(err):
+		return problems.WrongPort
 	case client.Refused(err):
 		return "start the node there, and compare the port with the addresses that lp2pnode status shows there"
 	case system == "darwin" && errors.Is(err, syscall.EHOSTUNREACH):

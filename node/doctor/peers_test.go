@@ -1,9 +1,12 @@
 package doctor
 
 import (
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 func TestUnreachableHostGetsTheAdviceOfItsSystem(t *testing.T) {
@@ -19,5 +22,12 @@ func TestUnreachableHostGetsTheAdviceOfItsSystem(t *testing.T) {
 		if got := dialFixOn(row.system, row.err); !strings.Contains(got, row.want) {
 			t.Errorf("%s: want %q, got %q", row.system, row.want, got)
 		}
+	}
+}
+
+func TestAnswerInAnotherProtocolGetsAdviceAboutThePort(t *testing.T) {
+	err := errors.New("failed to negotiate security protocol: message did not have trailing newline")
+	if got := dialFix(err); got != problems.WrongPort {
+		t.Errorf("got %q", got)
 	}
 }
