@@ -234,10 +234,11 @@ func errNoNode(dir string) error {
 }
 
 // requireOwnNode keeps a command from acting in the name of another node, if --data-dir names one
-// that has a key but has never run.
+// that has never run, but has a key or the token that a starting node writes first.
 func (o *options) requireOwnNode() error {
 	dir := o.node.DataDir
-	if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil || o.given("api") || !o.isFlag("data-dir") {
+	isOfNode := exists(filepath.Join(dir, "node.key")) || exists(filepath.Join(dir, tokenName))
+	if !isOfNode || o.given("api") || !o.isFlag("data-dir") {
 		return nil
 	}
 	if _, err := store.ReadHolder(vfs.Default, dir); err != nil {

@@ -74,6 +74,9 @@ func TestMistakesNameTheCure(t *testing.T) {
 	api := strings.TrimPrefix(n.API.URL(), "http://")
 	must(t, "key new --no-passphrase")
 	must(t, "validator address --data-dir unused")
+	if !provideToken("starting") {
+		t.Fatal("cannot write the token of a starting node")
+	}
 	nodetest.Await(t, "a reward", func() bool {
 		status := n.Status()
 		account, err := n.API.Account(t.Context(), chain.Address(status.PeerID))
@@ -94,6 +97,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"the directory of a stopped node", "status --data-dir stopped", "start it with lp2pnode --data-dir"},
 		{"a directory with a typing error", "status --data-dir stoped", "no node with an API uses"},
 		{"an order of a node that never ran", "validator bond 1 --data-dir unused", "no node with an API uses"},
+		{"a pause of a node that is still starting", "miner pause --data-dir starting", "no node with an API uses"},
 		{"half a unit", "send default 0.5 --api " + api, "want a whole number of coins"},
 		{"a name that is taken", "key new", "choose another name"},
 		{"the port for nodes instead of that for commands", "status --api " + p2pAddress(t, n), "usually 127.0.0.1:9471"},
