@@ -77,6 +77,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 	if !provideToken("starting") {
 		t.Fatal("cannot write the token of a starting node")
 	}
+	must(t, "ban list --data-dir starting --api "+api) // An address overrides the directory.
 	nodetest.Await(t, "a reward", func() bool {
 		status := n.Status()
 		account, err := n.API.Account(t.Context(), chain.Address(status.PeerID))
@@ -98,6 +99,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"a directory with a typing error", "status --data-dir stoped", "no node with an API uses"},
 		{"an order of a node that never ran", "validator bond 1 --data-dir unused", "no node with an API uses"},
 		{"a pause of a node that is still starting", "miner pause --data-dir starting", "no node with an API uses"},
+		{"a ban of a node that is still starting", "ban add " + n.Status().PeerID + " --data-dir starting", "no node with an API uses"},
 		{"half a unit", "send default 0.5 --api " + api, "want a whole number of coins"},
 		{"a name that is taken", "key new", "choose another name"},
 		{"the port for nodes instead of that for commands", "status --api " + p2pAddress(t, n), "usually 127.0.0.1:9471"},
