@@ -175,13 +175,13 @@ func TestMetricsIncludeTheAPI(t *testing.T) {
 	call(t, http.MethodGet, url+"/v1/status")
 	call(t, http.MethodGet, url+"/nowhere")
 	requireSeries(t, series(t, url), map[string]string{
-		"lp2pnode_height_blocks":                                  "2",
-		"lp2pnode_pool_transactions":                              "1",
-		`lp2pnode_blocks_adopted_total{origin="sync",via="sync"}`: "2",
-		`lp2pnode_check_ok{check="peers"}`:                        "1",
-		`lp2pnode_api_requests_total{class="2xx"}`:                "1",
-		`lp2pnode_api_requests_total{class="4xx"}`:                "1",
-		"lp2pnode_api_event_streams":                              "0",
+		"lp2pnode_height_blocks":                       "2",
+		"lp2pnode_pool_transactions":                   "1",
+		`lp2pnode_blocks_adopted_total{origin="sync"}`: "2",
+		`lp2pnode_check_ok{check="peers"}`:             "1",
+		`lp2pnode_api_requests_total{class="2xx"}`:     "1",
+		`lp2pnode_api_requests_total{class="4xx"}`:     "1",
+		"lp2pnode_api_event_streams":                   "0",
 	})
 	resp, err := http.Get(url + "/v1/events")
 	if err != nil {

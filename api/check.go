@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 type verifyInput struct {
@@ -102,17 +100,13 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
 		return nil, newProblem(http.StatusServiceUnavailable, "this node cannot read its chain at present: try again later, or ask another node")
 	}
-	best, err := h.node.Ledger().Store().HashAt(r.Tip.Height)
-	if err != nil && !errors.Is(err, store.ErrNotFound) {
-		return nil, err
-	}
-	check := withDeprecatedCheck(client.ReceiptCheck{
+	check := client.ReceiptCheck{
 		Transaction: v.Receipt.Transaction.ID(),
 		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
 		Tip:         r.Tip.Cursor(),
 		Proved:      v.Result == record.Valid,
 		Detail:      v.String(),
-	}, best == r.Tip.Hash)
+	}
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
 	check.Code, check.Status, check.Notice, check.Organisation = v.Code, v.Status, v.Notice, v.Organisation
 	check.Findings, check.CutOff = new(v.Findings()), v.CutOff

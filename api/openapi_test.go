@@ -84,7 +84,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
-		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status", "/v1/template",
+		"/v1/records", "/v1/records/{sha256}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status", "/v1/template",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
@@ -301,8 +301,6 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"lookup", "/v1/lookup?q=" + mined.ID().Short(), nil, 200},
 		{"lookup", "/v1/lookup?q=x", nil, 422},
 		{"budget", "/v1/budget", nil, 200},
-		{"reorganisations", "/v1/reorganisations", nil, 200},
-		{"reorganisation", "/v1/reorganisations/0", nil, 200},
 		{"reorgs", "/v1/reorgs", nil, 200},
 		{"reorg", "/v1/reorgs/0", nil, 200},
 		{"reorg", "/v1/reorgs/1", nil, 404},

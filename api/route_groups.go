@@ -15,7 +15,6 @@ const (
 	tokenRoutes
 	memberRoutes
 	maintenanceRoutes
-	deprecatedRoutes
 )
 
 var routeGroupTitles = [...]string{
@@ -28,7 +27,6 @@ var routeGroupTitles = [...]string{
 	tokenRoutes:       "Manage reading tokens",
 	memberRoutes:      "Admit and remove nodes",
 	maintenanceRoutes: "Maintain the node",
-	deprecatedRoutes:  "Deprecated routes",
 }
 
 // groupKey is where an operation's metadata has its routeGroup.

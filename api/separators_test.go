@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -27,5 +28,14 @@ func TestLineSeparatorsStayCanonical(t *testing.T) {
 	want(text, "/v1/records?id="+tx.ID().String())
 	if _, err := c.Transaction(t.Context(), tx.ID()); err != nil {
 		t.Error(err)
+	}
+}
+
+func wantParts(t *testing.T, body []byte, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(string(body), part) {
+			t.Errorf("want %s in %.2000s", part, body)
+		}
 	}
 }

@@ -268,7 +268,7 @@ func (t *Transaction) badSignature() error {
 // costs more than it saves once, so this is done for a sender's second signature.
 func (r *Rules) senderKey(t *Transaction) (key ed25519.PublicKey, expanded *ed25519.ExpandedPublicKey, err error) {
 	var found bool
-	cache := r.keyCache()
+	cache := r.KeyCache
 	if cache != nil {
 		expanded, found = cache.Get(t.From)
 	}

@@ -141,8 +141,6 @@ func TestGossipIsCountedOnBothSides(t *testing.T) {
 		{sender, "lp2pnode_gossip_messages_total", []string{"topic=blocks", "outcome=own"}, 3},
 		{sender, "lp2pnode_peers", []string{"direction=outbound", "transport=tcp"}, 1},
 		{receiver, "lp2pnode_peers", []string{"direction=inbound"}, 1},
-		{sender, "lp2pnode_pubsub_rpcs_total", []string{"fate=sent"}, 3},
-		{receiver, "lp2pnode_pubsub_rpcs_total", []string{"fate=received"}, 3},
 		{sender, "lp2pnode_mesh_peers", nil, 1},
 		{receiver, "lp2pnode_block_propagation_seconds", []string{"stage=received"}, 3},
 		{receiver, "lp2pnode_block_propagation_seconds", []string{"stage=accepted"}, 3},

@@ -104,20 +104,15 @@ func (t tracer) DuplicateMessage(m *pubsub.Message) {
 
 // DropRPC counts the messages for which the queue of a peer was full.
 func (t tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
-	t.g.rpcs.dropped.Add(1)
 	for _, m := range rpc.GetPublish() {
 		t.g.count(m.GetTopic(), "unsent", "", 1)
 	}
 }
 
-// RecvRPC counts an RPC of a peer.
-func (t tracer) RecvRPC(*pubsub.RPC) { t.g.rpcs.received.Add(1) }
-
-// SendRPC counts an RPC to a peer.
-func (t tracer) SendRPC(*pubsub.RPC, peer.ID) { t.g.rpcs.sent.Add(1) }
-
 // The rest of pubsub.RawTracer is not needed.
 
+func (tracer) RecvRPC(*pubsub.RPC)                                  {}
+func (tracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
 func (tracer) Join(string)                                          {}
 func (tracer) Leave(string)                                         {}
 func (tracer) DeliverMessage(*pubsub.Message)                       {}

@@ -42,9 +42,6 @@ type BanRequest struct {
 type Unbanned struct {
 	ID       string `json:"id" doc:"peer id"`
 	Unbanned bool   `json:"unbanned" doc:"whether there was a ban"`
-
-	// Deprecated: Use Unbanned.
-	Lifted bool `json:"lifted" deprecated:"true" doc:"use unbanned"`
 }
 
 // Bans returns the active bans, sorted by their end. It needs Client.Token.
@@ -213,9 +210,6 @@ type Backup struct {
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
 	Quick   bool       `json:"quick,omitempty" doc:"only its checksums and its last final block were checked"`
-
-	// Deprecated: Use Time.
-	Made time.Time `json:"made,omitzero" deprecated:"true" doc:"use time"`
 }
 
 // Backup makes the node copy its chain to a new directory on its own machine, given as an absolute

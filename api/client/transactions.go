@@ -235,11 +235,6 @@ type ReceiptCheck struct {
 
 	Behind     string `json:"behind,omitempty" doc:"if the node cannot confirm the receipt's last block: why it may not have that yet"`
 	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
-
-	// Deprecated: Use Proved.
-	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`
-	// Deprecated: Use Detail.
-	Trusted string `json:"trusted" deprecated:"true" doc:"use detail"`
 }
 
 // VerifyReceipt asks the node whether a receipt, in any JSON form, is consistent, and whether the
@@ -352,9 +347,6 @@ type HistoryEntry struct {
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if sent or received"`
 
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
-
-	// Deprecated: Use Location.
-	Place Location `json:"-"`
 }
 
 // History returns at most limit entries of an account's history, the latest first. To get the next
@@ -376,9 +368,6 @@ type Record struct {
 	Final         bool          `json:"final,omitempty" doc:"validators made the block final: no node reverts it"`
 
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
-
-	// Deprecated: Use Location.
-	Place Location `json:"-"`
 }
 
 // Records returns at most limit transactions that record or mention a SHA-256, the earliest first.

@@ -334,7 +334,7 @@ func TestFieldsTakeEverySpelling(t *testing.T) {
 	b.awaitText("main", string(bob))
 }
 
-// exportedKey returns what `lp2pnode key export --clear` prints.
+// exportedKey returns what `lp2pnode key export --no-passphrase` prints.
 func exportedKey(key []byte) string {
 	return base64.StdEncoding.EncodeToString(append([]byte{0x08, 0x01, 0x12, 0x40}, key...))
 }

@@ -172,7 +172,7 @@ func fileKinds(t *testing.T) []fileKind {
 		{"plain key", key.Text() + "\n", address, "", importKey},
 		{"age key", stored.Age, address, "", importKey},
 		{"key file", string(keyFile), address, "", importKey},
-		{"passphrase", "correct hörse\n", key.Text(), "", command("key", "export", "--clear", "--passphrase-file", "FILE", "--data-dir", dir)},
+		{"passphrase", "correct hörse\n", key.Text(), "", command("key", "export", "--no-passphrase", "--passphrase-file", "FILE", "--data-dir", dir)},
 		{"transaction", tx, "status 0", signature, command("chain", "explain", "FILE", "--api", c.url)},
 		{"block", string(block.Raw()) + "\n", "status 0", signature, command("chain", "explain", "FILE", "--api", c.url)},
 		{"posted block", string(block.Raw()) + "\n", `"rule":"history_root","ok":true`, signature, request("/v1/explain", "json")},

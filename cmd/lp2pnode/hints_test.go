@@ -23,7 +23,7 @@ func TestCommandsPrintNoPassword(t *testing.T) {
 	d := newDesk(t, func(*node.Config) {})
 	api := strings.Replace(strings.TrimPrefix(d.env[0], "LP2P_API="), "//", "//ann:opensesame@", 1)
 	id := chain.Hash{1}.String()
-	for _, line := range []string{"find " + id, "history b", "tx " + id, "blocks --from 9", "record --resume " + id, "status --json"} {
+	for _, line := range []string{"find " + id, "history b", "tx " + id, "blocks --from-height 9", "record --resume " + id, "status --json"} {
 		if _, out, errs := execute(t, d.env, append(strings.Fields(line), "--api", api)...); strings.Contains(out+errs, "opensesame") {
 			t.Errorf("%s: got %s%s", line, out, errs)
 		}

@@ -152,8 +152,6 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		return runNode(cmd.Context(), c)
 	}
 	addSections(c, root)
-	addDeprecated(c, root)
-	addAliases(root)
 	checkArgs(root)
 	c.env.cleanValues(root)
 	addHelpCommands(root)

@@ -201,7 +201,7 @@ func metricsTable(t *testing.T, scraped string) string {
 
 // unlistedLabels have arbitrary values, or values that another page or another label lists.
 var unlistedLabels = []string{
-	"agent", "chain", "code", "fate", "genesis", "peer_id", "reason", "route", "rule", "status", "validator", "via", "witness",
+	"agent", "chain", "code", "genesis", "peer_id", "reason", "route", "rule", "status", "validator", "witness",
 }
 
 // describeLabels names the labels of a metric, with their values.

@@ -83,7 +83,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		account, err := n.API.Account(t.Context(), chain.Address(status.PeerID))
 		return err == nil && account.Balance > 0
 	})
-	must(t, "chain export first.jsonl --api "+api+" --to 1")
+	must(t, "chain export first.jsonl --api "+api+" --to-height 1")
 	must(t, "chain import first.jsonl --genesis lab.json --data-dir stopped")
 	_, out, _ := typeLine(t, "account --api "+api)
 	if !strings.Contains(out, "lp2pnode key import miner "+shellQuote(filepath.Join(n.Dir, "node.key"))) {

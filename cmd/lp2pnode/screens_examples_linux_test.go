@@ -127,7 +127,6 @@ var minedExamples = []screenExample{
 	{line: "ban remove $STRANGER"},
 	{line: "ban add $STRANGER --reason $HOSTILE"},
 	{line: "ban list", mode: query, shows: "清屏"},
-	{line: "ban lift $STRANGER"},
 	{line: "token add prometheus-of-the-second-floor", shows: "http://"},
 	{line: "token list", mode: query, shows: "prometheus"},
 	{line: "token revoke prometheus-of-the-second-floor"},

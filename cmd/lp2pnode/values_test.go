@@ -118,7 +118,7 @@ func TestEverySpellingInACommandOrURLGivesTheCleanResult(t *testing.T) {
 		{"hash", id, []string{"tx *", "receipt *", "chain explain *", "GET /v1/transactions/*", "GET /v1/records/*"}},
 		{"hash", tip, []string{"block *", "verify ~/r.json --trust *", "receipt " + id + " --at *", "GET /v1/blocks/*", "POST /v1/receipts/verify?trust=*"}},
 		{"address", from, []string{"account *", "verify ~/r.json --from *", "genesis new --allocate *=010", "GET /v1/accounts/*", "POST /v1/receipts/verify?from=*"}},
-		{"number", "2", []string{"block * --json", "blocks --json --from *", "pool --limit *", "GET /v1/blocks/*", "GET /v1/headers?from=*", "GET /v1/headers?limit=*"}},
+		{"number", "2", []string{"block * --json", "blocks --json --from-height *", "pool --limit *", "GET /v1/blocks/*", "GET /v1/headers?from=*", "GET /v1/headers?limit=*"}},
 		{"number", "50", []string{"genesis new --reward *"}},
 		{"no", "false", []string{"tx " + id + " --json=*"}},
 		{"word", "latest", []string{"block *", "GET /v1/blocks/*"}},

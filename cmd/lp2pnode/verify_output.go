@@ -37,7 +37,6 @@ type verdict struct {
 	Status record.Status `json:"status,omitempty"` // whether the record still holds
 	Notice string        `json:"notice,omitempty"` // the same in words
 	*evidence
-	deprecatedVerdict
 }
 
 // ledgerName identifies a ledger.
@@ -88,8 +87,8 @@ type batchVerdict struct {
 	record.Lineage
 }
 
-// showVerdict prints a verdict. file is what was compared, or "".
-func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
+// showVerdict prints a verdict.
+func (v *verifier) showVerdict(found *record.BatchVerdict) error {
 	out := &verdict{Result: found.Result, Code: found.Code, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
 	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
 	out.Witnessed, out.Stamped, out.Findings = found.Witnessed, found.Stamped, found.Findings()
@@ -99,9 +98,6 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	}
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
-	}
-	if found.Result == record.Valid {
-		out.setDeprecated(file)
 	}
 	if found.Format == "" && found.DamagedLine == 0 {
 		return show(v.cli, printVerdict)(out, nil)

@@ -47,7 +47,7 @@ func useReadOnlySecrets(m *machine, address string) {
 	chmod("words", 0o440)
 	m.mount("secrets", "--bind", "-o", "ro", "data")
 	m.set("LP2P_PASSPHRASE=")
-	export := []string{m.program, "key", "export", address, "--clear", "--data-dir", "secrets", "--passphrase-file", "secrets/words"}
+	export := []string{m.program, "key", "export", address, "--no-passphrase", "--data-dir", "secrets", "--passphrase-file", "secrets/words"}
 	m.start(export...).wait(0)
 	chmod("words", 0o644)
 	m.start(export...).awaitText("mount it with mode 0400")
@@ -62,7 +62,7 @@ func exportToExFAT(m *machine, address string) {
 
 	m.run("key", "export", "--data-dir", "data", "--out", "stick/key.age")
 	m.start(m.program, "key", "export", "--data-dir", "data", "--out", "stick/key.age").awaitText("exists")
-	refused := m.start(m.program, "key", "export", "--data-dir", "data", "--out", "stick/key.txt", "--clear").wait(1)
+	refused := m.start(m.program, "key", "export", "--data-dir", "data", "--out", "stick/key.txt", "--no-passphrase").wait(1)
 	if files, err := os.ReadDir(filepath.Join(m.dir, "stick")); len(files) != 1 || !strings.Contains(refused, "choose another disk") {
 		m.t.Errorf("want only the encrypted key on the stick, got %v, %v and %s", files, err, refused)
 	}

@@ -133,7 +133,7 @@ func TestSSHAgentSignsRecordsAndOrders(t *testing.T) {
 	p.output("ssh-keygen -t ed25519 -N '' -C admin -f admin.key && ssh-keygen -t ecdsa -N '' -C other -f other.key && ssh-add admin.key other.key")
 	p.says("lp2pnode key add admin --ssh-agent other", 1, "ssh-keygen -t ed25519")
 	p.says("lp2pnode key add admin --ssh-agent $(ssh-keygen -lf admin.key | cut -d ' ' -f 2)", 0, "in ssh-agent")
-	p.says("lp2pnode key export admin --clear", 2, "does not give it out")
+	p.says("lp2pnode key export admin --no-passphrase", 2, "does not give it out")
 
 	p.begin(foundingCommand(p, all), false) // the agent signs the order for the first writer
 	p.sees(invitationOnScreen)
