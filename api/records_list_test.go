@@ -1,9 +1,7 @@
 package api
 
 import (
-	"errors"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -73,15 +71,5 @@ func TestMistakenLookupDoesNotBecomeTheList(t *testing.T) {
 		resp, body := call(t, http.MethodGet, base+"/v1/records?"+query)
 		wantProblem(t, resp, body, http.StatusUnprocessableEntity, words)
 	}
-	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", problemType)
-		w.WriteHeader(http.StatusUnprocessableEntity)
-		_, _ = w.Write([]byte(`{"title":"Unprocessable Entity","status":422}`))
-	}))
-	defer earlier.Close()
-	for url, want := range map[string]bool{earlier.URL: true, base: false} {
-		if _, err := client.New(url).FindRecords(t.Context(), client.RecordQuery{All: true, After: "x"}); err == nil || errors.Is(err, client.ErrNoLookup) != want {
-			t.Errorf("a node without the list (%v): got %v", want, err)
-		}
-	}
+
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"testing"
@@ -71,13 +70,5 @@ func TestLookupNamesWhatIsWrong(t *testing.T) {
 		resp, body := call(t, http.MethodGet, base+"/v1/records?"+query)
 		wantProblem(t, resp, body, http.StatusUnprocessableEntity, words)
 	}
-	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", problemType)
-		w.WriteHeader(http.StatusNotFound)
-		_, _ = w.Write([]byte(`{"title":"Not Found","status":404}`))
-	}))
-	defer earlier.Close()
-	if _, err := client.New(earlier.URL).FindRecords(t.Context(), client.RecordQuery{Subject: "a"}); !errors.Is(err, client.ErrNoLookup) {
-		t.Errorf("a node without the route: got %v", err)
-	}
+
 }

@@ -31,23 +31,13 @@ func nodeWithData(t *testing.T, data ...string) *testNode {
 	return n
 }
 
-// countingClient returns a client of a node, and the number of its requests. With released, the node answers
-// as earlier releases do: it refuses whole_texts, and marks nothing.
-func countingClient(t *testing.T, n *testNode, released bool) (*client.Client, *atomic.Int32) {
+// countingClient returns a client of a node, and the number of its requests.
+func countingClient(t *testing.T, n *testNode) (*client.Client, *atomic.Int32) {
 	var requests atomic.Int32
 	s := New(n.Node, Config{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
-		if !released {
-			s.ServeHTTP(w, r)
-			return
-		}
-		r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, "whole_texts", "unknown")
-		answer := httptest.NewRecorder()
-		s.ServeHTTP(answer, r)
-		w.Header().Set("Content-Type", answer.Header().Get("Content-Type"))
-		w.WriteHeader(answer.Code)
-		fmt.Fprint(w, strings.ReplaceAll(answer.Body.String(), `,"truncated":true`, ""))
+		s.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
 	return client.New(server.URL), &requests
@@ -82,7 +72,7 @@ func TestLongTextsAreMarkedByTheRouteAndWholeInTheClient(t *testing.T) {
 		data = append(data, encoded)
 	}
 	n := nodeWithData(t, data...)
-	c, _ := countingClient(t, n, false)
+	c, _ := countingClient(t, n)
 	page, err := c.FindRecords(t.Context(), client.RecordQuery{All: true, Truncate: true})
 	if err != nil || len(page.Records) != len(want) {
 		t.Fatalf("got %+v, %v", page, err)
@@ -92,26 +82,22 @@ func TestLongTextsAreMarkedByTheRouteAndWholeInTheClient(t *testing.T) {
 			t.Errorf("record %d: got %d of %d bytes, marked: %t", i, len(got), len(want[i]), r.Truncated)
 		}
 	}
-	for released, wantRequests := range map[bool]int32{false: 2, true: 2 + 6} {
-		c, requests := countingClient(t, n, released)
-		page, err := c.FindRecords(t.Context(), client.RecordQuery{All: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		marked := slices.ContainsFunc(page.Records, func(r client.RecordEntry) bool { return r.Truncated })
-		if got := convert(page.Records, textOf); !slices.Equal(got, want) || marked || requests.Load() != wantRequests {
-			t.Errorf("released %t: got %v bytes in %d requests, marked: %t", released, convert(got, func(s string) int { return len(s) }), requests.Load(), marked)
-		}
+	c, requests := countingClient(t, n)
+	page, err = c.FindRecords(t.Context(), client.RecordQuery{All: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	marked := slices.ContainsFunc(page.Records, func(r client.RecordEntry) bool { return r.Truncated })
+	if got := convert(page.Records, textOf); !slices.Equal(got, want) || marked || requests.Load() != 2 {
+		t.Errorf("got %v bytes in %d requests, marked: %t", convert(got, func(s string) int { return len(s) }), requests.Load(), marked)
 	}
 }
 
 func TestPageOfShortTextsTakesOneRequest(t *testing.T) {
 	n := nodeWithData(t, "tea", strings.Repeat("x", 1020))
-	for _, released := range []bool{false, true} {
-		c, requests := countingClient(t, n, released)
-		if page, err := c.FindRecords(t.Context(), client.RecordQuery{All: true}); err != nil || len(page.Records) != 2 || requests.Load() != 1 {
-			t.Errorf("released %t: got %d requests, %v", released, requests.Load(), err)
-		}
+	c, requests := countingClient(t, n)
+	if page, err := c.FindRecords(t.Context(), client.RecordQuery{All: true}); err != nil || len(page.Records) != 2 || requests.Load() != 1 {
+		t.Errorf("got %d requests, %v", requests.Load(), err)
 	}
 }
 
@@ -119,35 +105,33 @@ func TestLongMentionsAreMarkedByTheRouteAndWholeInTheClient(t *testing.T) {
 	hash := chain.Hash(sha256.Sum256([]byte("tea")))
 	want := []string{fmt.Sprintf("%-1024s", hash), fmt.Sprintf("%-1025s", hash), "tea"}
 	n := nodeWithData(t, want...)
-	c, _ := countingClient(t, n, false)
+	c, _ := countingClient(t, n)
 	var listed []mention
 	raw, err := c.Raw(t.Context(), "/v1/records/"+hash.String(), nil)
 	err = errors.Join(err, json.Unmarshal(raw, &listed))
 	if marks := convert(listed, func(m mention) bool { return m.Truncated }); err != nil || !slices.Equal(marks, []bool{false, true, false}) {
 		t.Errorf("want only the second one marked, got %v, %v", marks, err)
 	}
-	for _, released := range []bool{false, true} {
-		c, requests := countingClient(t, n, released)
-		for m, err := range c.MentionsFrom(t.Context(), hash, testAddress) {
-			t.Errorf("got the mention of another sender: %s, %v", m.From, err)
+	c, requests := countingClient(t, n)
+	for m, err := range c.MentionsFrom(t.Context(), hash, testAddress) {
+		t.Errorf("got the mention of another sender: %s, %v", m.From, err)
+	}
+	if requests.Load() != 1 {
+		t.Errorf("the long data of another sender has cost %d requests", requests.Load()-1)
+	}
+	var got []string
+	for m, err := range c.Mentions(t.Context(), hash) {
+		if err != nil {
+			t.Fatal(err)
 		}
-		if requests.Load() != 1 {
-			t.Errorf("the long data of another sender has cost %d requests", requests.Load()-1)
-		}
-		var got []string
-		for m, err := range c.Mentions(t.Context(), hash) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, m.Data)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("released %t: Mentions gives %q", released, got)
-		}
-		records, err := c.Records(t.Context(), hash, 10)
-		if got := convert(records, func(r client.Record) string { return r.Data }); err != nil || !slices.Equal(got, want) {
-			t.Errorf("released %t: Records gives %q, %v", released, got, err)
-		}
+		got = append(got, m.Data)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("Mentions gives %q", got)
+	}
+	records, err := c.Records(t.Context(), hash, 10)
+	if got := convert(records, func(r client.Record) string { return r.Data }); err != nil || !slices.Equal(got, want) {
+		t.Errorf("Records gives %q, %v", got, err)
 	}
 }
 

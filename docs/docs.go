@@ -35,18 +35,9 @@ func Entries() []Entry {
 
 var ruleName = regexp.MustCompile(`rule ([a-z_]+)`)
 
-// formerWording turns the messages of earlier releases into those that docs/errors.md lists.
-var formerWording = strings.NewReplacer(
-	"closed group", "permissioned network",
-	"contradicts itself", "has equivocated",
-	"the pool is full", "the mempool is full",
-	"unfinished founding", "unfinished genesis ceremony",
-)
-
 // Find returns the entry for a message that lp2pnode has printed, or for the name of a
 // rule or reason.
 func Find(text string) (Entry, bool) {
-	text = formerWording.Replace(text)
 	name := strings.TrimSpace(text)
 	if m := ruleName.FindStringSubmatch(text); m != nil {
 		name = m[1]

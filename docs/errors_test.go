@@ -48,19 +48,6 @@ func TestMessagesExist(t *testing.T) {
 	}
 }
 
-func TestMessagesOfEarlierReleasesAreExplained(t *testing.T) {
-	for message, want := range map[string]string{
-		"the backup of a closed group has lost b/members.json":   "the backup of a permissioned network has lost",
-		"a validator contradicts itself: it lies":                "has equivocated",
-		"the pool is full, and this organisation has its share":  "the mempool is full",
-		"/data has an unfinished founding of union: to continue": "has an unfinished genesis ceremony of",
-	} {
-		if found, _ := docs.Find(message); found.Message != want {
-			t.Errorf("want %q to be explained by %q, got %q", message, want, found.Message)
-		}
-	}
-}
-
 // source returns all string literals of the program with … for each verb, and the
 // names of all rules and reasons.
 func source(t *testing.T) (texts []string, names map[string]bool) {

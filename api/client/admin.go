@@ -219,14 +219,13 @@ func (c *Client) Backup(ctx context.Context, dir string, progress func(done, tot
 	return c.backup(ctx, BackupRequest{Dir: dir}, progress)
 }
 
-// QuickBackup is like Backup, but the node checks only all checksums and the last final block. A node of
-// an earlier release refuses it with status 422.
+// QuickBackup is like Backup, but the node checks only all checksums and the last final block.
 func (c *Client) QuickBackup(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
 	return c.backup(ctx, BackupRequest{Dir: dir, Quick: true}, progress)
 }
 
 // Snapshot is like QuickBackup, but the node makes hard links of its tables instead of copying them, so dir must be
-// on the file system of its chain. A node of an earlier release refuses it with status 422.
+// on the file system of its chain.
 func (c *Client) Snapshot(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
 	return c.backup(ctx, BackupRequest{Dir: dir, Snapshot: true}, progress)
 }

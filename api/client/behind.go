@@ -8,7 +8,7 @@ import (
 )
 
 // Before a node answers that a transaction, a block or a position does not exist, it confirms that it
-// is up to date. If it is not, the response has these headers. Earlier releases do not send them.
+// is up to date. If it is not, the response has these headers.
 const (
 	// BehindCodeHeader has the same codes as [RecordPage.BehindCode].
 	BehindCodeHeader = "Lp2p-Behind-Code"

@@ -35,7 +35,7 @@ type SubmittedBlock struct {
 
 // SubmitBlock hands the JSON of a block, in any layout, to the node, which validates it like a block
 // from gossip. A block that the node does not store is no error: the outcome says why. It needs
-// Client.Token. A node of an earlier release answers with status 405.
+// Client.Token.
 func (c *Client) SubmitBlock(ctx context.Context, raw []byte) (*SubmittedBlock, error) {
 	return call[*SubmittedBlock](ctx, c, http.MethodPost, "/v1/blocks", raw)
 }

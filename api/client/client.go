@@ -80,7 +80,6 @@ type Client struct {
 	onWarning atomic.Pointer[func(Diagnosis)]
 
 	knownBehind atomic.Pointer[string] // nil unless the node is behind
-	tellsBehind atomic.Bool            // the node has sent chainview.KnownBehindHeader
 
 	verifier   atomic.Pointer[receiptcheck.Verifier] // nil until a chain is known
 	recoveries *sync.Map                             // has the hashes of those that were reported

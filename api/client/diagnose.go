@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -49,7 +48,7 @@ func (d Diagnosis) String() string {
 
 // Diagnose returns the status of the node, and the reasons why a wait there may take long. If id is
 // not zero, it also finds what Stuck does. If the node does not answer, the status is nil, and the
-// only reason has the code of that error. It works with the nodes of all releases.
+// only reason has the code of that error.
 func (c *Client) Diagnose(ctx context.Context, id chain.Hash, since uint64) (s *Status, found []Diagnosis) {
 	ctx = KeepTrying(ctx, 0, nil)
 	s, err := c.Status(ctx)
@@ -120,9 +119,7 @@ func (s *Status) fails(name string) bool {
 // behind returns why the node says that it may lack the latest records, or "".
 func (c *Client) behind(ctx context.Context) (string, error) {
 	page, err := c.FindRecords(ctx, RecordQuery{Limit: 1})
-	if errors.Is(err, ErrNoLookup) {
-		return "", nil
-	} else if err != nil {
+	if err != nil {
 		return "", err
 	}
 	return page.Lag(), nil

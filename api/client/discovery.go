@@ -46,7 +46,7 @@ type Interface struct {
 	Problem string `json:"problem,omitempty" doc:"why mDNS does not work there"`
 }
 
-// Discovery returns the missing peers of the node, and the state of mDNS. Earlier releases answer with status 404.
+// Discovery returns the missing peers of the node, and the state of mDNS.
 func (c *Client) Discovery(ctx context.Context) (*Discovery, error) {
 	return get[*Discovery](ctx, c, "/v1/discovery")
 }
@@ -64,7 +64,7 @@ type ConnectRequest struct {
 
 // ConnectPeer makes the node dial one address in any form of --bootstrap, and returns the peers there that have
 // completed the handshake. Only a DNS name leads to more than one. If there is none, the error is a *Problem with
-// status 409 and the reason. An earlier release answers with status 404 or 405. It needs Client.Token.
+// status 409 and the reason. It needs Client.Token.
 func (c *Client) ConnectPeer(ctx context.Context, address string) ([]Peer, error) {
 	return call[[]Peer](ctx, c, http.MethodPost, adminPath+"peers", ConnectRequest{Address: address})
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"net/http"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -67,11 +66,7 @@ func (p *finalProof) follow(decisions []chain.Handover) (err error) {
 	return nil
 }
 
-// provingDecisions is Decisions without the certificates that only receipts need, if the node can leave those out.
+// provingDecisions is Decisions without the certificates that only receipts need.
 func (c *Client) provingDecisions(ctx context.Context, from uint64) ([]chain.Handover, error) {
-	decisions, err := c.decisions(unconfirmed(ctx), from, maxPage, "&handovers=true")
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusUnprocessableEntity {
-		return c.Decisions(unconfirmed(ctx), from, maxPage)
-	}
-	return decisions, err
+	return c.decisions(unconfirmed(ctx), from, maxPage, "&handovers=true")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"net/http"
 	"net/url"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -22,18 +21,12 @@ func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Reco
 }
 
 // MentionsFrom is like Mentions for the transactions of one sender, or of all if from is empty. The
-// mentions of others, who can mention any hash, do not count towards the 10,000. The node leaves them
-// out, unless it is of an earlier release.
+// mentions of others, who can mention any hash, do not count towards the 10,000.
 func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain.Address) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		after := ""
-		filter := from // empty once the node has refused it
 		for count := 0; count < maxMentions; {
-			page, err := c.listMentionsFrom(unconfirmed(ctx), sha256, filter, maxPage, after)
-			if filter != "" && hasStatus(err, http.StatusUnprocessableEntity) {
-				filter = ""
-				continue
-			}
+			page, err := c.listMentionsFrom(unconfirmed(ctx), sha256, from, maxPage, after)
 			if err != nil {
 				yield(Record{}, err)
 				return
@@ -56,7 +49,7 @@ func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain
 			}
 			last := page[len(page)-1]
 			next := fmt.Sprintf("%d:%d", last.Height, last.Index)
-			if next == after { // an earlier release has only the first page
+			if next == after { // a faulty node
 				break
 			}
 			after = next

@@ -9,8 +9,7 @@ import (
 const (
 	// voteSpread is how far apart the votes of one decision usually arrive.
 	voteSpread = time.Second
-	// missingAfter is how far a connected validator may fall behind the votes of the others. Nodes
-	// of the first releases do not set Validator.Missing then.
+	// missingAfter is how long the newest votes count as a sign that their validators work.
 	missingAfter = time.Minute
 )
 
@@ -39,7 +38,7 @@ func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, need
 		}
 	}
 	for _, one := range v.Validators {
-		isOnline[one.Address] = one.isOnline(newest, v.Rules != 0) // Every node that names its rules also sets Missing.
+		isOnline[one.Address] = one.isOnline(newest)
 	}
 	for address, power := range next {
 		if isOnline[address] {
@@ -49,11 +48,9 @@ func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, need
 	return online, chain.Quorum(next.Total())
 }
 
-// isOnline reports whether there is a sign that a validator works. newest is the last vote of any. A node that
-// setsMissing judges a connected validator better than the times can, since it knows how many decisions that has missed.
-func (v Validator) isOnline(newest time.Time, setsMissing bool) bool {
+// isOnline reports whether there is a sign that a validator works. newest is the last vote of any.
+func (v Validator) isOnline(newest time.Time) bool {
 	behind := newest.Sub(v.LastVote)
 	votes := behind <= voteSpread && time.Since(newest) < missingAfter
-	keepsUp := setsMissing || behind <= missingAfter || v.LastVote.IsZero()
-	return v.Missing == "" && (votes || v.Connected && keepsUp)
+	return v.Missing == "" && (votes || v.Connected)
 }

@@ -39,15 +39,3 @@ func TestMissingValidatorIsNotOnline(t *testing.T) {
 		t.Errorf("got %d online and %d needed, want 2 and 3", online, needed)
 	}
 }
-
-func TestOldVoteCountsAgainstAConnectedValidatorOnlyAtAnOldNode(t *testing.T) {
-	for rules, want := range map[uint64]uint64{0: 1, 1: 2} {
-		v := &Validators{Rules: rules, Validators: []Validator{
-			{Address: "own", Power: 1, Connected: true, LastVote: time.Now()},
-			{Address: "late", Power: 1, Connected: true, LastVote: time.Now().Add(-4 * time.Minute)},
-		}}
-		if online, _ := v.QuorumAfter(chain.Ballot{Validator: "own", Power: 1}, nil); online != want {
-			t.Errorf("rules %d: got %d online, want %d", rules, online, want)
-		}
-	}
-}

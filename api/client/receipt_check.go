@@ -135,7 +135,7 @@ func (c *Client) certifiedReceipt(ctx context.Context, id chain.Hash) (*chain.Re
 		return r, err
 	}
 	r, err = c.receipt(ctx, id, url.Values{"final": {"true"}})
-	if refusal(err) != nil { // Finality stalls, or the node is of a release that refuses the query.
+	if refusal(err) != nil { // Finality stalls.
 		return nil, nil
 	}
 	return r, err

@@ -3,10 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -14,7 +12,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/records/logdata"
 )
 
 // RecordQuery selects records of the best chain. Set one of SHA256, Subject, ID and All.
@@ -68,14 +65,11 @@ type RecordEntry struct {
 	Standing   record.Standing `json:"standing" doc:"whether its issuer has replaced or withdrawn it"`
 }
 
-// ErrNoLookup means that the node is of a release that cannot answer a RecordQuery.
-var ErrNoLookup = errors.New("cannot look up records: upgrade it, or ask another node")
-
 // FindRecords returns one page of records. It is the node's word: only a receipt proves a record,
 // and nothing proves that there is none. Texts and file names are whole unless the query has Truncate.
 // A page ends after a few megabytes of them, so it may have fewer records than the limit.
 func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
-	page, err := c.listRecords(ctx, q)
+	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
 	if err == nil && !q.Truncate {
 		page, err = c.withWholeTexts(ctx, q, page)
 	}
@@ -83,52 +77,6 @@ func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.Redacted(), q.After)
 	}
 	return page, err
-}
-
-// listRecords returns a page as the node sends it, with long texts truncated.
-func (c *Client) listRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
-	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
-	if q.filtersLogs() && hasStatus(err, http.StatusUnprocessableEntity) {
-		return c.filterLogs(ctx, q)
-	}
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
-		return nil, fmt.Errorf("the node at %s %w", c.Redacted(), ErrNoLookup)
-	}
-	if q.isList() && c.lacksList(ctx, err) {
-		return nil, fmt.Errorf("the node at %s %w", c.Redacted(), ErrNoLookup)
-	}
-	return page, err
-}
-
-// filterLogs applies NoLogBatches and Logs for a release that does not know them. If the node has refused
-// the query for another reason, it does so again.
-func (c *Client) filterLogs(ctx context.Context, q RecordQuery) (*RecordPage, error) {
-	kind := logdata.Kind(q.Logs)
-	if kind != "" && kind != logdata.Batches && kind != logdata.Links {
-		return nil, fmt.Errorf("RecordQuery.Logs: want %s or %s, got %.40q", logdata.Batches, logdata.Links, kind)
-	}
-	all := q
-	all.All = true
-	all.NoLogBatches = false
-	all.Logs = ""
-	page, err := c.listRecords(ctx, all)
-	if err != nil {
-		return nil, err
-	}
-	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool {
-		isLeftOut := q.NoLogBatches && r.Subject == "" && logdata.Match(r.Text)
-		return isLeftOut || kind != "" && logdata.KindOf(r.Subject, r.Text, r.Withdrawal) != kind
-	})
-	return page, nil
-}
-
-// lacksList reports whether err is the answer of a release that demands a hash, subject or id.
-func (c *Client) lacksList(ctx context.Context, err error) bool {
-	if !hasStatus(err, http.StatusUnprocessableEntity) {
-		return false
-	}
-	_, err = get[*RecordPage](ctx, c, "/v1/records?limit=1")
-	return hasStatus(err, http.StatusUnprocessableEntity)
 }
 
 // RecordPages iterates over the pages of a query, up to the last one or an error. There is at least one.
@@ -163,10 +111,8 @@ func (c *Client) LastRecord(ctx context.Context, subject string, key chain.Addre
 	}
 }
 
-func (q RecordQuery) filtersLogs() bool { return q.NoLogBatches || q.Logs != "" }
-
 func (q RecordQuery) isList() bool {
-	return q.All || q.filtersLogs() || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
+	return q.All || q.NoLogBatches || q.Logs != "" || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
 }
 
 func (q RecordQuery) values() url.Values {

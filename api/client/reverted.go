@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -22,9 +21,7 @@ func (c *Client) findReverted(ctx context.Context, id chain.Hash) (*chain.Transa
 	before := ""
 	for range searchedReorgs / reorgsPerPage {
 		reorgs, err := get[[]Reorg](ctx, c, fmt.Sprintf("/v1/reorgs?limit=%d%s", reorgsPerPage, before))
-		if hasStatus(err, http.StatusNotFound) { // The first releases do not have this route.
-			return nil, nil
-		} else if err != nil {
+		if err != nil {
 			return nil, err
 		}
 		for _, r := range reorgs {

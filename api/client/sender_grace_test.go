@@ -3,8 +3,10 @@ package client_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,7 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
-// catchingUp is the transport to the node of an earlier release, whose status says that it lacks the blocks up to target.
+// catchingUp is the transport to a node that says that it lacks the blocks up to target.
 type catchingUp struct {
 	target   uint64
 	statuses atomic.Int32
@@ -34,7 +36,14 @@ func (c *catchingUp) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp.Header.Del(chainview.KnownBehindHeader)
+	if height, err := strconv.ParseUint(resp.Header.Get(chainview.HeightHeader), 10, 64); err == nil && height < c.target {
+		resp.Header.Set(chainview.KnownBehindHeader, fmt.Sprintf("it has block %d of %d", height, c.target))
+	} else {
+		resp.Header.Del(chainview.KnownBehindHeader)
+		if err == nil {
+			resp.Header.Set(chainview.KnownBehindHeader, "no")
+		}
+	}
 	if !isStatus {
 		return resp, nil
 	}

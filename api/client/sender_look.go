@@ -29,7 +29,6 @@ func (d *driver) readStatus(ctx context.Context) error {
 	if err == nil {
 		d.status = status
 		d.rulesVersion.Store(status.Rules)
-		d.client.noteStatus(status)
 		d.client.warnOfRecoveries(d.client.adoptedRecoveries().Hashes()) // Receipts leave out one that keeps the validators.
 	}
 	return err

@@ -3,8 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
-	"math"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
@@ -89,10 +87,7 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 	}
 	for subject := range subjects {
 		why, err := d.lookUpSubject(ctx, subject, visit)
-		if errors.Is(err, ErrNoLookup) {
-			_, err = d.history(ctx, 0, 0, math.MaxInt, visit)
-			return last, "", err
-		} else if err != nil {
+		if err != nil {
 			return nil, "", err
 		}
 		behind = cmp.Or(behind, why)

@@ -14,7 +14,7 @@ import (
 // of chain.NewBlock(sealed, template.Transactions) to SubmitBlock. Fetch a new template about once a second.
 //
 // It needs Client.Token. The *Problem has status 503 while the node produces no blocks, and status 409 if asking again
-// does not help, as on a chain whose validators take turns. A node of an earlier release answers with status 404.
+// does not help, as on a chain whose validators take turns.
 func (c *Client) Template(ctx context.Context, miner chain.Address, note string) (*chain.Block, error) {
 	query := url.Values{"miner": {string(miner)}, "data": {note}}
 	raw, err := c.fetch(ctx, http.MethodGet, templatePath+"?"+query.Encode(), nil)

@@ -221,7 +221,7 @@ type ReceiptCheck struct {
 
 	Code record.Code `json:"code" doc:"why it has this result; valid only if there is no warning"`
 
-	// Findings is nil if the node is of an earlier release. A pointer keeps the type comparable.
+	// Findings is a pointer, which keeps the type comparable.
 	Findings *[]record.Finding `json:"findings,omitempty" doc:"all that limits or contradicts the proof, the deciding one first"`
 
 	// Recoveries is nil if there are none. A pointer keeps the type comparable.

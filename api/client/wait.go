@@ -226,7 +226,7 @@ func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress fun
 }
 
 // finalReceipt returns a receipt with a certificate, for which the node holds the request a few
-// seconds. It returns nil if there is none by then, or if the node is of a release that refuses the query.
+// seconds. It returns nil if there is none by then.
 func (c *Client) finalReceipt(ctx context.Context, id chain.Hash) *chain.Receipt {
 	query := url.Values{"final": {"true"}, "expect": {"true"}}
 	r, _ := c.receipt(KeepTrying(ctx, 0, nil), id, query) // The ordinary way to a receipt reports the error.

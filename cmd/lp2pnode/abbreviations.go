@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -39,9 +38,6 @@ func (c *cli) expand(ctx context.Context, node *client.Client, text string, kind
 	return c.onlyMatch(result.Result, text, "at "+node.Redacted(), kinds...)
 }
 
-// errNoLookup is the error for a node of a release without GET /v1/lookup.
-var errNoLookup = errors.New("is too old to look up an abbreviation: pass the full value, which lists show with --wide")
-
 // nodeMatches is the response of GET /v1/lookup.
 type nodeMatches struct {
 	abbrev.Result
@@ -55,9 +51,6 @@ func searchNode(ctx context.Context, node *client.Client, text string, kinds ...
 		query.Add("kind", string(kind))
 	}
 	raw, err := node.Raw(ctx, "/v1/lookup", query)
-	if problemOf(err).Status == http.StatusNotFound {
-		return result, usagef("the node at %s %w", node.Redacted(), errNoLookup)
-	}
 	if err != nil {
 		return result, err
 	}

@@ -108,14 +108,13 @@ func TestLookupsListCandidatesAndNameTheirBound(t *testing.T) {
 		{"", false, exitUsage, "reached its bound without a match"},
 		{"", true, exitFailure, "no transaction at .* matches abcd"},
 		{match(chain.Hash{1}), true, exitFailure, "does not match abcd"},
-		{"no route", true, exitUsage, "too old.*--wide"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			switch {
 			case r.URL.Path == "/v1/transactions/"+one.String():
 				fmt.Fprintf(w, `{"id":%q,"state":"expired"}`, one)
-			case r.URL.Path == "/v1/lookup" && c.matches != "no route":
+			case r.URL.Path == "/v1/lookup":
 				fmt.Fprintf(w, `{"matches":[%s],"complete":%t}`, c.matches, c.complete)
 			default:
 				w.Header().Set("Content-Type", "application/problem+json")

@@ -131,7 +131,7 @@ func (a *approval) voteOnNode(ctx context.Context) (_ *validatorResult, text str
 		text = decidedText(fmt.Sprintf("make the node of %s a validator", a.line.Organisation), t.DecidedAt) + "\n"
 	case ballot.IsValidator(a.validators, b.Validator) && ballot.IsValidator(a.validators.AtTip(), b.Validator):
 		result.Decided, text = true, fmt.Sprintf("The node of %s is a validator.\n", a.line.Organisation)
-	case t.Power == 0: // another change has discarded the votes, or an earlier release hides the deciding one
+	case t.Power == 0: // another change has discarded the votes
 		text = "The validators have just changed. lp2pnode validator list shows whether the new node is among them.\n"
 	default:
 		result.Missing, text = t.Needed-min(t.Needed, t.Power), fmt.Sprintf("You vote to make its node %s a validator: %s.\n", b.Validator, t)

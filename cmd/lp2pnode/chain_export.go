@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -165,16 +164,7 @@ func (e *exporter) writeFinality(blocks string, write func(io.Writer) error) (st
 			_ = os.Remove(path) // WriteFunc reports it if the file stays
 		}
 	}
-	err := newfile.WriteFunc(path, 0o666, write)
-	if problemOf(err).Status != http.StatusNotFound {
-		return path, err
-	}
-	err = errors.New("the export has no finality, because the node does not serve it: upgrade or stop the node, and export again")
-	if e.finality != "" {
-		return "", err
-	}
-	fmt.Fprintln(e.err, "lp2pnode:", err)
-	return "", nil
+	return path, newfile.WriteFunc(path, 0o666, write)
 }
 
 // isFinalityFile reports whether an export wrote a file.

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api"
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -132,16 +131,6 @@ func TestBlockCommandsSayWhatToDoInstead(t *testing.T) {
 	u.run("\r\n", "chain submit", exitUsage, "standard input is empty")
 	u.env = u.env[:len(u.env)-1]
 	u.run(block, "chain submit", exitFailure, "set LP2P_TOKEN")
-
-	released := newBlockUser(t, nil, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Method != http.MethodPost {
-			return false
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusMethodNotAllowed)
-		return json.NewEncoder(w).Encode(client.Problem{Status: http.StatusMethodNotAllowed}) == nil
-	})
-	released.run(block, "chain submit", exitFailure, "earlier release", "upgrade it")
 
 	signed := newBlockUser(t, func(p *chain.Params) {
 		p.Consensus, p.Validators, p.InitialDifficulty, p.Reward = "authority", chain.Validators{chain.Address(u.node.ID()): 1}, 1, 0

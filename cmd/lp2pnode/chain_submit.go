@@ -58,9 +58,6 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 // adviseSubmitter says what to do if a node has not even looked at a block.
 func adviseSubmitter(ctx context.Context, node *client.Client, err error) error {
 	switch problemOf(err).Status {
-	case http.StatusMethodNotAllowed:
-		return fmt.Errorf("the node at %s runs an earlier release, which takes no blocks through its API: "+
-			"upgrade it, or name another node with --api", node.Redacted())
 	case http.StatusUnauthorized, http.StatusForbidden:
 		if token.Mistake(node.Token) != "" { // the error names it
 			return err

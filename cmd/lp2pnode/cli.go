@@ -263,14 +263,6 @@ func problemOf(err error) *client.Problem {
 	return problem
 }
 
-// explainMissingRoute says that a node is too old for a task if it does not know the route, and otherwise returns err.
-func explainMissingRoute(node *client.Client, err error, task, alternative string) error {
-	if status := problemOf(err).Status; status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
-		return fmt.Errorf("the node at %s is too old to %s: upgrade it, or %s", node.Redacted(), task, alternative)
-	}
-	return err
-}
-
 // show returns a function that prints an answer: as JSON for programs, with text for
 // people.
 func show[T any](c *cli, text func(*printer, T)) func(T, error) error {

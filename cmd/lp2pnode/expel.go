@@ -247,7 +247,7 @@ func (e *expulsion) voteOnValidator(ctx context.Context) error {
 		e.sayf("%s", decidedText("remove the validator "+label, t.DecidedAt))
 	case t.Decided:
 		e.sayf("%s is no longer a validator.", label)
-	case t.Power == 0: // another change has discarded the votes, or an earlier release hides the deciding one
+	case t.Power == 0: // another change has discarded the votes
 		e.sayf("The validators have just changed. lp2pnode validator list shows whether %s is among them.", label)
 	default:
 		e.result.Validator.Missing = t.Needed - min(t.Needed, t.Power)

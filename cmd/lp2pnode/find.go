@@ -125,7 +125,7 @@ func (l *lookup) expandUnlessSubject(ctx context.Context, name string) (string, 
 		return name, err
 	}
 	id, err := l.expand(ctx, l.node, name, abbrev.Transaction)
-	if errors.Is(err, errNoMatch) || errors.Is(err, errNoLookup) {
+	if errors.Is(err, errNoMatch) {
 		return name, nil
 	}
 	return id, err

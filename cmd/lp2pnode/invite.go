@@ -62,7 +62,7 @@ func printInvitation(out *printer, i *client.Invitation) {
 		where = " from the same local network"
 	}
 	out.printf("%s can join%s until %s:\n\n    lp2pnode join %s\n", who, where, i.Until.Local().Format(time.DateTime+" MST"), i.Token)
-	if len(i.Addresses) > 0 { // earlier releases send none
+	if len(i.Addresses) > 0 {
 		out.printf("\nThe new node looks for this one at %s. If it cannot reach that, start this node with --announce, and invite again.\n", strings.Join(i.Addresses, " or "))
 	}
 	for _, hash := range i.Recoveries {

@@ -118,7 +118,7 @@ good, or on a chain with validators, start the node with --mine=false instead.`,
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
 		pause, err := node.PauseMiner(ctx)
 		if err != nil {
-			return explainMissingRoute(node, err, "pause its miner", "restart it with --mine=false")
+			return err
 		}
 		state := "is paused"
 		if !pause.Changed {
@@ -136,7 +136,7 @@ func newMinerResume(c *cli) *cobra.Command {
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
 		pause, err := node.ResumeMiner(ctx)
 		if err != nil {
-			return explainMissingRoute(node, err, "pause and resume its miner", "see lp2pnode status for the state of its miner")
+			return err
 		}
 		text := "the pause has ended"
 		if !pause.Changed {

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -42,32 +38,5 @@ func TestSharesOfACrowdFitAScreen(t *testing.T) {
 	}
 	if piped := printedAt(0, func(out *printer) { printShares(out, shares, true) }); strings.Count(piped, "%") != 50 || !strings.Contains(piped, "VALIDATOR") {
 		t.Errorf("want all validators in a pipe, got\n%s", piped)
-	}
-}
-
-func TestSteeringSaysThatANodeIsTooOld(t *testing.T) {
-	// An earlier release knows /v1/admin/peers only with another method.
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/status" {
-			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(healthyMiner())
-			return
-		}
-		status := http.StatusNotFound
-		if r.URL.Path == "/v1/admin/peers" {
-			status = http.StatusMethodNotAllowed
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(status)
-		fmt.Fprintf(w, `{"status":%d}`, status)
-	}))
-	defer old.Close()
-	for _, line := range []string{"miner pause", "miner resume", "peers connect 127.0.0.1:1,127.0.0.1:2"} {
-		var stdout, stderr strings.Builder
-		args := append(strings.Fields(line), "--api", old.URL)
-		status := run(t.Context(), args, []string{"HOME=" + t.TempDir()}, strings.NewReader(""), &stdout, &stderr)
-		if status != exitFailure || strings.Count(stderr.String(), "is too old") != 1 {
-			t.Errorf("%s: got the status %d and %q", line, status, &stderr)
-		}
 	}
 }

@@ -49,7 +49,7 @@ func connectEach(ctx context.Context, node *client.Client, entries []bootstrap.E
 		if problemOf(err).Status == http.StatusConflict {
 			failures = append(failures, err)
 		} else if err != nil { // It would be the same for every address.
-			return peers, explainMissingRoute(node, err, "dial a peer while it runs", "restart it with --bootstrap")
+			return peers, err
 		}
 		for _, p := range reached {
 			if !slices.ContainsFunc(peers, func(known client.Peer) bool { return known.ID == p.ID }) {

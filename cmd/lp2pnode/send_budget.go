@@ -26,7 +26,7 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 		budget, _ = s.node.Budget(ctx)
 	}
 	if budget == nil {
-		return // earlier releases do not report it, and sending reports other errors
+		return // sending reports the error
 	}
 	total, bytes := max(s.planned, len(txs)), 0
 	for i, t := range txs {

@@ -33,7 +33,7 @@ func (s *sender) survey(ctx context.Context, key chain.Address) error {
 	var requests sync.WaitGroup
 	var errAccount error
 	requests.Go(func() { s.surveyed.status, _ = localStatus(ctx, s.node) })
-	requests.Go(func() { s.surveyed.budget, _ = s.node.Budget(ctx) }) // earlier releases do not report it
+	requests.Go(func() { s.surveyed.budget, _ = s.node.Budget(ctx) }) // sending reports the error
 	requests.Go(func() { s.surveyed.account, errAccount = s.node.Account(ctx, key) })
 	err := s.fetchRules(ctx)
 	requests.Wait()

@@ -7,7 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 )
 
-// printStore prints what fills the disk, unless the node is of an earlier release.
+// printStore prints what fills the disk, if the status says so.
 func printStore(out *printer, s *client.StoreUsage) {
 	if s == nil {
 		return

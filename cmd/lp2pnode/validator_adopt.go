@@ -55,9 +55,6 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 			return usagef("pass only one of --check, --quorum and --withdraw")
 		}
 		status, err := node.Status(ctx)
-		if err == nil && status.Rules == 0 {
-			return errors.New("the node runs a release that cannot adopt rules: upgrade it and restart it first (lp2pnode help upgrading)")
-		}
 		report := show(c, printAdoption)
 		hasEnded := err == nil && status.Ended != nil
 		if hasEnded {

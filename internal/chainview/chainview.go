@@ -22,7 +22,7 @@ const (
 )
 
 // KnownBehindHeader is in each response that depends on the chain. Its value is "no", or says why the node knows, without
-// asking anybody, that it may lack the latest blocks. Earlier releases do not send it.
+// asking anybody, that it may lack the latest blocks.
 const KnownBehindHeader = "Lp2p-Known-Behind"
 
 // AccountHeader is the header of a request that names the account for NonceHeader.
@@ -30,7 +30,7 @@ const AccountHeader = "Lp2p-Account"
 
 // View is the chain of a node just before it looked for an answer. The answer covers at least that much.
 type View struct {
-	Known      bool         // false for a release that sends no view
+	Known      bool         // false if the answer has no view
 	Height     uint64       // of the tip
 	Timestamp  uint64       // of the tip, in Unix milliseconds
 	Settled    chain.Cursor // the last block that is final, or that has enough confirmations

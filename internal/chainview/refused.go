@@ -7,7 +7,7 @@ import (
 )
 
 // RefusedHeader is "yes" in the state of a transaction that no further attempt can bring into the chain. Otherwise it is
-// absent, as it is for earlier releases.
+// absent.
 const RefusedHeader = "Lp2p-Refused"
 
 type refusedKey struct{}

@@ -22,7 +22,7 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	c.discovery, _ = c.api.Discovery(ctx) // Earlier releases do not report it.
+	c.discovery, _ = c.api.Discovery(ctx) // Another check reports a node that does not answer.
 	if c.discovery == nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ func (c *checker) checkRecordRate(ctx context.Context) []Result {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	budget, err := c.api.Budget(ctx)
-	if err != nil || budget.Rate >= noRecordRate { // earlier releases do not report it
+	if err != nil || budget.Rate >= noRecordRate {
 		return nil
 	}
 	return []Result{ok("--record-rate is %d bytes a second; %d bytes are saved up, and %d wait", budget.Rate, budget.Bytes, budget.WaitingBytes)}

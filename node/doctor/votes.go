@@ -20,7 +20,7 @@ func (c *checker) checkVotes(context.Context) (results []Result) {
 	if c.status == nil {
 		return nil
 	}
-	for _, vote := range ballot.InStatus(c.status) {
+	for _, vote := range c.status.Votes {
 		switch {
 		case vote.Waiting:
 			isRepeated := slices.ContainsFunc(c.votesToEnd, func(b chain.Ballot) bool { return isOn(vote, b) })

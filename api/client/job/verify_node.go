@@ -73,7 +73,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		facts.Lineage = o.askAboutLineage(ctx, &r.Transaction, page.Records[0])
 	}
 	node.CutOff = o.Client.CutOff()
-	node.Behind = err == nil && page.Lag() != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
+	node.Behind = err != nil || page.Lag() != ""
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
 		facts.Later, facts.Unanswered.Continued = laterBatches(ctx, o.Client, &r.Transaction, facts.LaterNeeded())
 		if len(facts.Later) > 0 {

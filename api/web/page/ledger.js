@@ -62,7 +62,7 @@ function timeLeft(days) {
 }
 
 /**
- * Says what fills the disk. A node of an earlier release does not tell.
+ * Says what fills the disk.
  * @param {Status} st
  */
 function storeFacts({ store, notes = [] }) {

@@ -1,6 +1,6 @@
 package audit_test
 
-// An auditor's node may lag, be of an earlier release, or keep facts from the series' own checks. A view
+// An auditor's node may lag, or keep facts from the series' own checks. A view
 // changes the answers of the real node accordingly.
 
 import (
@@ -23,7 +23,6 @@ var manners = []choice[*view]{
 	{"no-subject", 5, func(v *view, _ int) { v.omitsSubject = true }},
 	{"not-current", 2, func(v *view, _ int) { v.omitsCurrent = true }},
 	{"lag", 3, func(v *view, n int) { v.lagsFor = n }},
-	{"old-node", 1, func(v *view, _ int) { v.isOld = true }},
 	{"cripple", 0, func(v *view, n int) { v.crippled = append(v.crippled, ownChecks[n]) }},
 }
 
@@ -43,7 +42,6 @@ type view struct {
 	*memoryNode
 	omitsSubject, omitsCurrent bool
 
-	isOld    bool     // it knows neither the filter for logs nor that for the sender of a mention
 	lagsFor  int      // requests, during which it has only the records up to height
 	height   uint64   // of the auditor's last receipt
 	crippled []string // the checks that hear only what agrees with the auditor's files
@@ -62,10 +60,6 @@ func (v *view) client() *client.Client {
 func (v *view) RoundTrip(r *http.Request) (*http.Response, error) {
 	path, query := r.URL.Path, r.URL.Query()
 	isMentions := strings.HasPrefix(path, "/v1/records/")
-	if v.isOld && (query.Has("logs") || isMentions && query.Has("from")) {
-		r = r.Clone(r.Context())
-		r.URL.RawQuery = "unknown=true"
-	}
 	lags := v.requests < v.lagsFor
 	v.requests++
 	answer, err := v.memoryNode.RoundTrip(r)

@@ -126,8 +126,6 @@ func (g Gapless) searchStart(ctx context.Context) (string, error) {
 	}
 	for page, err := range g.Node.RecordPages(ctx, client.RecordQuery{From: g.Key, Since: g.Until.Add(time.Millisecond), Limit: 1}) {
 		switch {
-		case errors.Is(err, client.ErrNoLookup):
-			return "", nil
 		case err != nil:
 			return "", err
 		case len(page.Records) > 0:

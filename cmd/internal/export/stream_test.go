@@ -54,12 +54,6 @@ func (n *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		answer = headers
 	case "/v1/records":
-		if r.FormValue("whole_texts") != "" { // as a release answers
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			fmt.Fprint(w, `{"status":422,"detail":"query.whole_texts: unknown query parameter"}`)
-			return
-		}
 		answer = n.page(r.FormValue("after"))
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -76,7 +70,7 @@ func (n *standIn) page(after string) client.RecordPage {
 	}
 	page.Next = fmt.Sprint(last+1, ":0")
 	if letter := n.blocks[last : last+1]; letter == strings.ToUpper(letter) {
-		page.Records = []client.RecordEntry{{Location: client.Location{Height: uint64(last + 1), Block: n.header(last + 1).Hash}, Text: letter + n.padding}}
+		page.Records = []client.RecordEntry{{Location: client.Location{Height: uint64(last + 1), Block: n.header(last + 1).Hash}, Text: letter + n.padding, Truncated: n.padding != ""}}
 	}
 	return page
 }
@@ -171,8 +165,12 @@ func TestStreamSaysOnceWhyItCannotReadARecord(t *testing.T) {
 			defer cancel()
 			var attempts atomic.Int32
 			routes := http.NewServeMux()
-			routes.Handle("/", &standIn{blocks: "A", final: 1, behind: behind, padding: strings.Repeat(" ", 1023)})
-			routes.HandleFunc("/v1/transactions/", func(w http.ResponseWriter, _ *http.Request) {
+			node := &standIn{blocks: "A", final: 1, behind: behind, padding: strings.Repeat(" ", 1023)}
+			routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+				if r.FormValue("whole_texts") == "" {
+					node.ServeHTTP(w, r)
+					return
+				}
 				if attempts.Add(1) == 3 {
 					cancel()
 				}

@@ -18,8 +18,7 @@ func HasCast(v *client.Validators, voter chain.Address, b chain.Ballot) bool {
 // AwaitCount returns the validators at a moment when they can be used to count a vote that was sent: it still waits for
 // a block, is open, has taken effect, or has been discarded.
 //
-// When a ballot has just passed, AwaitCount waits until that block is final. A node of an earlier release shows neither
-// the votes nor their effect meanwhile.
+// When a ballot has just passed, AwaitCount waits until that block is final.
 func AwaitCount(ctx context.Context, node *client.Client, voter chain.Address, b chain.Ballot) (*client.Validators, error) {
 	var settledAt uint64 // the height of the tip when the vote was first missed, or 0
 	for tick := time.Tick(100 * time.Millisecond); ; {

@@ -63,12 +63,8 @@ func TestCountWaitsOnlyWhileAVoteIsOutOfSight(t *testing.T) {
 	}
 }
 
-func TestOnlyAnUpgradedValidatorVotesToEnd(t *testing.T) {
+func TestOnlyAValidatorVotesToEnd(t *testing.T) {
 	v := &client.Validators{Validators: []client.Validator{{Address: address("me"), Power: 3}}}
-	if _, err := ToEnd(v, address("me")); err == nil || !strings.Contains(err.Error(), "upgrade") {
-		t.Errorf("want the node of an earlier release refused, got %v", err)
-	}
-	v.EndPower = 2
 	if b, err := ToEnd(v, address("me")); err != nil || b != (chain.Ballot{Validator: ending.Address, Power: 2}) {
 		t.Errorf("got %+v, %v", b, err)
 	}

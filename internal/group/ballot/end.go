@@ -1,7 +1,6 @@
 package ballot
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -39,9 +38,6 @@ func ToEnd(v *client.Validators, voter chain.Address) (chain.Ballot, error) {
 	tip := v.AtTip()
 	if !IsValidator(tip, voter) {
 		return chain.Ballot{}, fmt.Errorf("only validators vote, and %s is not one: run the command on a validator's node", voter)
-	}
-	if v.EndPower == 0 { // It would vote for a last block with records, which would never get receipts.
-		return chain.Ballot{}, errors.New("the node runs an earlier release, which does not notice the end of a ledger: upgrade it first")
 	}
 	return ending.Ballot(powers(tip))
 }

@@ -111,18 +111,6 @@ func Waiting(votes []client.Vote) (checks []client.Check) {
 	return checks
 }
 
-// InStatus returns the votes of a node. One of an earlier release sends only the sentences of those that wait for it.
-func InStatus(s *client.Status) []client.Vote {
-	if len(s.Votes) > 0 {
-		return s.Votes
-	}
-	var votes []client.Vote
-	for _, c := range s.WaitingVotes {
-		votes = append(votes, client.Vote{Kind: c.Name, Detail: c.Detail, Fix: c.Fix, Waiting: true})
-	}
-	return votes
-}
-
 func validatorCommand(v *client.Validators, all *client.Organisations, b chain.Ballot) string {
 	if b.Validator == ending.Address && b.Power == v.EndPower {
 		return "chain end NAME, with the name of the ledger"

@@ -17,16 +17,15 @@ type Votes struct {
 	Validator    chain.Ballot
 }
 
-// Of returns the open votes of a validator. It skips the placeholders that a node of an earlier
-// release lists.
+// Of returns the open votes of a validator.
 func Of(voter chain.Address, v *client.Validators, all *client.Organisations) (own Votes) {
 	for _, p := range all.Proposals {
-		if p.Voter == voter && p.Organisation != PlaceholderName(voter) {
+		if p.Voter == voter {
 			own.Organisation = OnOrganisation(p)
 		}
 	}
 	for _, p := range v.Proposals {
-		if p.Voter == voter && p.Ballot != ValidatorPlaceholder(voter) {
+		if p.Voter == voter {
 			own.Validator = p.Ballot
 		}
 	}
