@@ -15,7 +15,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -110,8 +109,7 @@ func (l lag) mayPassSoon(n *node.Node) bool {
 	case "catching_up", "no_quorum", "awaits_trust":
 		return true
 	case "no_peers": // unless it knows nobody to connect to
-		wires := wiring.Of(n.Network())
-		mayBeNode := func(p p2p.Peer) bool { return !wires.IsReader(p) && !wires.IsGuest(p) }
+		mayBeNode := func(p p2p.Peer) bool { return !p.IsReader && !p.IsGuest }
 		return len(n.MissingPeers()) > 0 || slices.ContainsFunc(n.Network().Peers(), mayBeNode)
 	}
 	return false

@@ -19,8 +19,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 const eventsDescription = `Server-sent events. With the header "Upgrade: websocket" the same events are messages
@@ -293,7 +293,7 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 // peerEvents leaves out probes and guests, because no event could say that one has vanished from the list.
 func (f *follower) peerEvents() (events []client.Message) {
 	network := f.node.Network()
-	known := slices.DeleteFunc(network.Peers(), wiring.Of(network).IsProbe)
+	known := slices.DeleteFunc(network.Peers(), func(p p2p.Peer) bool { return p.IsProbe })
 	now := make(map[peer.ID]peerSummary, len(known))
 	for _, p := range known {
 		info := describePeer(network, p)

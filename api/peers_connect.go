@@ -8,8 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -25,8 +23,8 @@ func (h adminHandlers) connectPeer(ctx context.Context, in *input[client.Connect
 	if len(entries) != 1 {
 		return nil, newProblem(http.StatusUnprocessableEntity, "body.address: want one address, got %d", len(entries))
 	}
-	ids, err := wiring.Of(h.node).ConnectPeer(ctx, entries[0])
-	if failure, ok := errors.AsType[*peerwiring.ConnectError](err); ok {
+	ids, err := h.node.ConnectPeer(ctx, entries[0])
+	if failure, ok := errors.AsType[*bootstrap.ConnectError](err); ok {
 		return nil, newProblem(http.StatusConflict, "cannot connect to %s: %v", entries[0].Text, failure)
 	}
 	network := h.node.Network()

@@ -11,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -111,8 +110,15 @@ func TestAnnouncedPeerIsListedAsDisconnectedOnlyIfTheNodeMissesIt(t *testing.T) 
 	if peers, err := c.Peers(t.Context()); err != nil || len(peers) != 2 {
 		t.Fatalf("want both peers, got %+v, %v", peers, err)
 	}
-	wiring.Of(n.Network()).LastAnnounced = func(peer.ID) time.Time { return time.Now().Add(time.Hour) }
+	n.Network().SetDiscovery(announcedLater{})
 	if peers, err := c.Peers(t.Context()); err != nil || len(peers) != 1 || peers[0].ID != hubID {
 		t.Errorf("want %s left out, got %+v, %v", strangerID, peers, err)
 	}
 }
+
+// announcedLater is a p2p.Discovery for which mDNS announces every peer after it has disconnected.
+type announcedLater struct{}
+
+func (announcedLater) DialSource(peer.ID) string       { return "" }
+func (announcedLater) WasAnnounced(peer.ID) bool       { return false }
+func (announcedLater) LastAnnounced(peer.ID) time.Time { return time.Now().Add(time.Hour) }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // lastBlockWait bounds awaitLastBlock, because the validators may have lost their quorum just before the end.
@@ -21,7 +20,7 @@ func awaitLastBlock(ctx context.Context, l *ledger.Ledger) {
 	}
 	isImminent := func() bool {
 		tip := l.Tip().Tip
-		return !ending.Holds(l) && wiring.Of(l.Finality()).WouldEnd(tip.Cursor())
+		return !ending.Holds(l) && l.Finality().WouldEnd(tip.Cursor())
 	}
 	if !isImminent() {
 		return

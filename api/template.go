@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const templateDescription = `Find the block's nonce and hash as in §4 of the protocol, change nothing else, and send it to
@@ -44,10 +43,15 @@ func (h *handlers) template(_ context.Context, in *templateInput) (*output[canon
 		return nil, newProblem(http.StatusConflict, "chain %q cannot be mined, because its validators take turns to sign the blocks; "+
 			"use a chain with proof of work", params.ChainID)
 	}
-	if code, why := wiring.Of(h.node).NoExternalMining(); why != "" {
+	if code, why := h.node.NoExternalMining(); why != "" {
 		return nil, noTemplate(code, why)
 	}
-	b, err := wiring.Of(h.node.Ledger()).ExternalTemplate(in.Miner, in.Data)
+	return h.nextBlock(in)
+}
+
+// nextBlock asks the ledger for a template.
+func (h *handlers) nextBlock(in *templateInput) (*output[canonicalJSON[block]], error) {
+	b, err := h.node.Ledger().ExternalTemplate(in.Miner, in.Data)
 	switch {
 	case errors.Is(err, chain.ErrFuture):
 		return nil, noTemplate("future_tip", err.Error())

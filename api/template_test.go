@@ -11,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/token"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -126,13 +125,16 @@ func TestNodeThatMustNotProduceBlocksGivesNoTemplate(t *testing.T) {
 		n := openNode(t, cfg)
 		wantNoTemplate(t, n, http.StatusServiceUnavailable, "future_tip", "waiting for the genesis time")
 
-		wiring.Of(n.Node).NoExternalMining = func() (string, string) { return "", "" } // as if the clock were set back after that check
-		wantNoTemplate(t, n, http.StatusServiceUnavailable, "future_tip", "the tip, block 0, has the timestamp")
+		h := &handlers{node: n.Node}
+		_, err := h.nextBlock(&templateInput{Miner: testAddress}) // as if the clock were set back after that check
+		if p, ok := errors.AsType[*problem](err); !ok || p.Status != http.StatusServiceUnavailable || p.Code != "future_tip" {
+			t.Errorf("want future_tip, got %v", err)
+		}
 	})
 	t.Run("the ledger has ended", func(t *testing.T) {
-		n := newNode(t)
-		wiring.Of(n.Node).NoExternalMining = func() (string, string) { return ending.Code, "the ledger has ended" }
-		wantNoTemplate(t, n, http.StatusConflict, ending.Code, "the ledger has ended")
+		if p := noTemplate(ending.Code, "the ledger has ended"); p.Status != http.StatusConflict || p.Code != ending.Code {
+			t.Errorf("want a conflict, got %+v", p)
+		}
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 type transactionInput struct {
@@ -149,7 +148,7 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 	}
 	outcomes := make([]client.Outcome, len(lines))
 	partBytes := submittedBytes
-	if wiring.Of(h.node.Ledger().Transactions()).NeedsWholeBatch {
+	if h.node.Ledger().Transactions().NeedsWholeBatch() {
 		partBytes = math.MaxInt
 	}
 	for first := 0; first < len(lines); {

@@ -11,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // warnings returns those of the node, the failed checks of /livez, and what only the API knows. reading is as in client.Status.
@@ -27,7 +26,7 @@ func (h *handlers) ownWarnings(ctx context.Context, reading string) (found []cli
 	if g, known := h.groupAfterRemoval(ctx); known {
 		self := client.MemberNode{ID: chain.Address(h.node.ID()), Name: nameIn(h.node.Agent())}
 		founders := slices.Collect(maps.Keys(h.node.Rules().Params.Validators))
-		found = append(found, g.Faults(self, len(wiring.Of(h.node.Network()).Nodes()) > 0, founders)...)
+		found = append(found, g.Faults(self, len(h.node.Network().Nodes()) > 0, founders)...)
 	}
 	return found
 }

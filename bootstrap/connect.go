@@ -9,9 +9,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // The user can give a running node an address to dial once. That address never becomes an entry, and enters the peer book
@@ -25,9 +24,8 @@ const (
 )
 
 // Connect dials the peers at an address once, and returns those that have completed the handshake. If there is none,
-// the error is a *peerwiring.ConnectError, or that of ctx. Call it while Run runs. It blocks for less than 30 seconds.
-func (w *connectorWires) Connect(ctx context.Context, e Entry) ([]peer.ID, error) {
-	c := w.c
+// the error is a *ConnectError, or that of ctx. Call it while Run runs. It blocks for less than 30 seconds.
+func (c *Connector) Connect(ctx context.Context, e Entry) ([]peer.ID, error) {
 	if c.duplicates.yields() {
 		return nil, connectError("this node stays out of the network, because another node runs with its key", "lp2pnode doctor says what to do")
 	}
@@ -86,7 +84,7 @@ func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) 
 			return c.explainDial(err)
 		}
 	}
-	if err := wiring.Of(&c.cfg).AwaitHandshake(ctx, to.ID); err != nil {
+	if err := c.cfg.Network.AwaitHandshake(ctx, to.ID); err != nil {
 		return c.explainHandshake(e, to.ID, err)
 	}
 	isAddressUntried := wasConnected && e.ID != ""
@@ -109,7 +107,7 @@ func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) 
 func (c *Connector) dialOnce(ctx context.Context, to peer.AddrInfo) error {
 	c.clearPeerstore(to.ID)
 	defer c.clearPeerstore(to.ID)
-	endDial := c.noteDial(to, peerwiring.FoundByConnect)
+	endDial := c.noteDial(to, FoundByConnect)
 	defer endDial()
 	err := dial(ctx, c.host, to)
 	err = c.passBalancer(ctx, to.ID, err)
@@ -138,12 +136,17 @@ func (c *Connector) explainHandshake(e Entry, id peer.ID, err error) error {
 	switch {
 	case c.cfg.Network.Banned(id): // as a peer of another chain now is
 		return connectError(c.explainRefusal(id, e.Text))
-	case errors.Is(err, peerwiring.ErrHungUp):
+	case errors.Is(err, peerstream.ErrHungUp):
 		return connectError("it has closed the connection before the handshake", closesFix)
 	}
 	return connectError("it answers, but there is no handshake ("+Reason(err)+")", handshakeFix)
 }
 
 func connectError(problem, fix string) error {
-	return &peerwiring.ConnectError{Problem: problem, Fix: fix}
+	return &ConnectError{Problem: problem, Fix: fix}
 }
+
+// ConnectError says why an address that the user has given to a running node has led to no peer.
+type ConnectError struct{ Problem, Fix string }
+
+func (e *ConnectError) Error() string { return e.Problem + "; " + e.Fix }

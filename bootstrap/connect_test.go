@@ -16,15 +16,17 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // startDialler starts a Connector with a peer book, whose handshakes all end with the same result.
 func startDialler(t *testing.T, h host.Host, cfg Config, handshake error) *running {
 	cfg.FS, cfg.Path = vfs.NewMem(), BookName
-	wiring.Of(&cfg).AwaitHandshake = func(context.Context, peer.ID) error { return handshake }
+	network, _ := cfg.Network.(testNetwork)
+	network.host = h
+	network.handshake = handshake
+	cfg.Network = network
 	return start(t, h, cfg)
 }
 
@@ -52,7 +54,7 @@ func TestConnectTakesEachFormAndRemembersIt(t *testing.T) {
 		}
 		r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
 		e := entries(t, strings.NewReplacer("PORT", portOf(t, b), "PEER", b.ID().String()).Replace(form))[0]
-		if got, err := wiring.Of(r.Connector).Connect(t.Context(), e); err != nil || !slices.Equal(got, []peer.ID{b.ID()}) || !connected(a, b)() {
+		if got, err := r.Connector.Connect(t.Context(), e); err != nil || !slices.Equal(got, []peer.ID{b.ID()}) || !connected(a, b)() {
 			t.Fatalf("%s: want a connection, got %v, %v", form, got, err)
 		}
 		if r.HasEntries() || r.Configured(b.ID()) || !r.HasPeers() {
@@ -73,7 +75,7 @@ func TestConnectReachesEachPeerOfANameThatAnswers(t *testing.T) {
 		"dnsaddr=/ip4/127.0.0.1/tcp/1/p2p/" + b.ID().String(), "dnsaddr=" + entryWithID(t, b), "dnsaddr=" + entryWithoutID(t, c),
 	}}}
 	r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
-	if got, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, "/dnsaddr/lab.test")[0]); err != nil || !slices.Equal(got, []peer.ID{b.ID(), c.ID()}) {
+	if got, err := r.Connector.Connect(t.Context(), entries(t, "/dnsaddr/lab.test")[0]); err != nil || !slices.Equal(got, []peer.ID{b.ID(), c.ID()}) {
 		t.Errorf("want two peers, got %v, %v", got, err)
 	}
 }
@@ -85,7 +87,7 @@ func TestConnectRemembersAnAddressOfAConnectedPeerOnlyIfItHasAnswered(t *testing
 	r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
 	given := entries(t, entryWithID(t, b), "node.test:"+portOf(t, b), "/ip4/127.0.0.1/tcp/1/p2p/"+b.ID().String())
 	for _, e := range given {
-		if _, err := wiring.Of(r.Connector).Connect(t.Context(), e); err != nil {
+		if _, err := r.Connector.Connect(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,8 +110,8 @@ func TestFailedConnectSaysWhyAndLeavesNothingToDial(t *testing.T) {
 		entryWithoutID(t, banned): "banned",
 		entryWithoutID(t, b) + "/p2p/" + absent.String(): "another peer answers",
 	} {
-		_, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, address)[0])
-		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || !strings.Contains(failure.Problem, want) || failure.Fix == "" {
+		_, err := r.Connector.Connect(t.Context(), entries(t, address)[0])
+		if failure, ok := errors.AsType[*ConnectError](err); !ok || !strings.Contains(failure.Problem, want) || failure.Fix == "" {
 			t.Errorf("%s: want %q with advice, got %v", address, want, err)
 		}
 	}
@@ -127,8 +129,8 @@ func TestConnectToAnHTTPServerAdvisesThePortForPeers(t *testing.T) {
 	withoutID := entries(t, server.Listener.Addr().String())[0]
 	withID := entries(t, withoutID.Addr.String()+"/p2p/"+randomPeerID().String())[0]
 	for _, e := range []Entry{withoutID, withID} {
-		_, err := wiring.Of(r.Connector).Connect(t.Context(), e)
-		if failure, ok := errors.AsType[*peerwiring.ConnectError](err); !ok || failure.Fix != problems.WrongPort {
+		_, err := r.Connector.Connect(t.Context(), e)
+		if failure, ok := errors.AsType[*ConnectError](err); !ok || failure.Fix != problems.WrongPort {
 			t.Errorf("%s: got %v", e.Text, err)
 		}
 	}
@@ -137,12 +139,12 @@ func TestConnectToAnHTTPServerAdvisesThePortForPeers(t *testing.T) {
 func TestConnectExplainsAFailedHandshake(t *testing.T) {
 	t.Parallel()
 	for want, handshake := range map[string]error{
-		"it may have banned this node":     peerwiring.ErrHungUp,
+		"it may have banned this node":     peerstream.ErrHungUp,
 		"no handshake (no answer in time)": context.DeadlineExceeded,
 	} {
 		a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 		r := startDialler(t, a, Config{}, handshake)
-		if _, err := wiring.Of(r.Connector).Connect(t.Context(), entries(t, entryWithID(t, b))[0]); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := r.Connector.Connect(t.Context(), entries(t, entryWithID(t, b))[0]); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
@@ -164,7 +166,7 @@ func TestConnectEndsWhenItsCallerLeaves(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := wiring.Of(r.Connector).Connect(ctx, Entry{Addr: addr})
+		_, err := r.Connector.Connect(ctx, Entry{Addr: addr})
 		ended <- err
 	}()
 	conn, err := silent.Accept()

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // sites is a hall and a second site, of which one laptop was once given a server with --bootstrap.
@@ -248,8 +247,7 @@ func TestStoppedEphemeralNodeIsForgotten(t *testing.T) {
 func TestGoodbyeVoidsTheLastAnnouncement(t *testing.T) {
 	inHall(t, 2, 1, func(t *testing.T, h *hall) {
 		l, neighbour, stranger := h.laptops[0], h.laptops[1].ID(), randomPeerID()
-		wires := wiring.Of(l.connector)
-		if h.run(time.Second); wires.LastAnnounced(neighbour).IsZero() {
+		if h.run(time.Second); l.connector.LastAnnounced(neighbour).IsZero() {
 			t.Error("the announcement has no time")
 		}
 		l.inspect(func(c *Connector, _ time.Time) {
@@ -259,7 +257,7 @@ func TestGoodbyeVoidsTheLastAnnouncement(t *testing.T) {
 				t.Error("the book still wants the neighbour for its announcement")
 			}
 		})
-		if !wires.LastAnnounced(neighbour).IsZero() || !wires.WasAnnounced(neighbour) || wires.WasAnnounced(stranger) {
+		if !l.connector.LastAnnounced(neighbour).IsZero() || !l.connector.WasAnnounced(neighbour) || l.connector.WasAnnounced(stranger) {
 			t.Error("want a neighbour without a current announcement, and a stranger that was never announced")
 		}
 	})

@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 
 	"github.com/lp2pnode/lp2pnode/internal/peerlink"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
@@ -53,7 +52,7 @@ func TestPeerBehindAQueueGetsNoEarlyQuestions(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		wiring.Of(machine).SetDelay(time.Second)
+		machine.SetDelay(time.Second)
 		link := peerlink.Of(a.Network().ConnsToPeer(b.ID())[0])
 		for range 5 {
 			link.Probe()

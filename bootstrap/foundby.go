@@ -7,23 +7,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
-
-// connectorWires has the methods that a Connector offers only to the node.
-type connectorWires struct{ c *Connector }
-
-type connectorWired = wiring.Wires[connectorWires]
 
 // sourceOf says why the node dials a peer of the book. A bootstrap entry comes first, because the user has asked
 // for it. Otherwise the source is whatever has last told the node where the peer is.
 func (c *Connector) sourceOf(p *knownPeer) string {
 	if p.configured || slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.probablyLeadsTo(p) }) {
-		return peerwiring.FoundByBootstrap
+		return FoundByBootstrap
 	}
-	return cmp.Or(p.locatedBy, peerwiring.FoundByBook)
+	return cmp.Or(p.locatedBy, FoundByBook)
 }
 
 // probablyLeadsTo reports whether a peer is the relay in an entry's address, or was last seen at the address of an
@@ -57,21 +49,30 @@ func (c *Connector) noteDial(to peer.AddrInfo, source string) (end func()) {
 }
 
 // WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
-func (w *connectorWires) WasAnnounced(id peer.ID) bool { return w.c.announced.Contains(id) }
+func (c *Connector) WasAnnounced(id peer.ID) bool { return c.announced.Contains(id) }
 
 // LastAnnounced returns when mDNS last announced a peer. It returns zero if that has not happened, or if the peer has
 // said goodbye since. It may be called at any time, and does not block.
-func (w *connectorWires) LastAnnounced(id peer.ID) time.Time {
-	at, _ := w.c.announced.Peek(id)
+func (c *Connector) LastAnnounced(id peer.ID) time.Time {
+	at, _ := c.announced.Peek(id)
 	return at
 }
 
-// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants of package
-// peerwiring. A dial that was not noted goes to an address that another peer has named. DialSource may be called at any
+// DialSource says what has led to the dial of a peer that is under way, as one of the FoundBy constants.
+// A dial that was not noted goes to an address that another peer has named. DialSource may be called at any
 // time, and does not block.
-func (w *connectorWires) DialSource(id peer.ID) string {
-	if source, ok := w.c.dialSources.Load(id); ok {
+func (c *Connector) DialSource(id peer.ID) string {
+	if source, ok := c.dialSources.Load(id); ok {
 		return source.(string)
 	}
-	return peerwiring.FoundByPeer
+	return FoundByPeer
 }
+
+// The ways in which the Connector finds a peer. They appear in the log and in the API.
+const (
+	FoundByMDNS      = "mdns"
+	FoundByBootstrap = "bootstrap" // a bootstrap entry
+	FoundByPeer      = "peer"      // another peer has named its address
+	FoundByBook      = "book"      // the peer book
+	FoundByConnect   = "connect"   // the user has given its address to the running node
+)

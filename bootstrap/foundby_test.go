@@ -13,8 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func infoOf(h host.Host) peer.AddrInfo {
@@ -68,7 +66,7 @@ func TestDialHasTheSourceThatHasLedToIt(t *testing.T) {
 				}
 				var sources sync.Map
 				a.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, conn network.Conn) {
-					sources.LoadOrStore(conn.RemotePeer(), wiring.Of(c).DialSource(conn.RemotePeer()))
+					sources.LoadOrStore(conn.RemotePeer(), c.DialSource(conn.RemotePeer()))
 				}})
 				defer runUntil(t, c)()
 				time.Sleep(time.Minute)
@@ -116,7 +114,7 @@ func TestRelayHasTheSourceOfThePeerBehindIt(t *testing.T) {
 	behind := peer.AddrInfo{ID: randomPeerID(), Addrs: []ma.Multiaddr{ma.StringCast("/ip4/192.0.2.1/tcp/9470/p2p/" + relay.String() + "/p2p-circuit")}}
 	want := func(when, source string) {
 		t.Helper()
-		if got := (&connectorWires{&c}).DialSource(relay); got != source {
+		if got := c.DialSource(relay); got != source {
 			t.Errorf("%s: want %s, got %s", when, source, got)
 		}
 	}

@@ -71,6 +71,9 @@ type testNetwork struct {
 	banned    peer.ID
 	ephemeral peer.ID
 	refreshes *atomic.Int32 // calls of RefreshStatuses
+
+	onlyNode  peer.ID // if set, all other peers are readers
+	handshake error   // the result of each handshake
 }
 
 func (n testNetwork) Handshaked() []peer.ID     { return n.host.Network().Peers() }
@@ -168,3 +171,7 @@ func await(t *testing.T, what string, cond func() bool) {
 func connected(a, b host.Host) func() bool {
 	return func() bool { return len(a.Network().ConnsToPeer(b.ID())) > 0 }
 }
+
+func (n testNetwork) LacksChain(id peer.ID) bool { return n.onlyNode != "" && id != n.onlyNode }
+
+func (n testNetwork) AwaitHandshake(context.Context, peer.ID) error { return n.handshake }

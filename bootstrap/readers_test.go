@@ -7,14 +7,11 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestProgramsWithoutAChainAreNoCrowdAndAreNotRemembered(t *testing.T) {
 	own, node := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
-	cfg := Config{Network: testNetwork{host: own}}
-	wiring.Of(&cfg.wired).LacksChain = func(id peer.ID) bool { return id != node.ID() }
+	cfg := Config{Network: testNetwork{host: own, onlyNode: node.ID()}}
 	c, err := New(own, cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -65,26 +64,6 @@ func (c *Connector) noteRefusals(now time.Time) {
 	}
 }
 
-// wires are the callbacks that only the node sets in a Config.
-type wires struct {
-	// ResolveRefusal is called if a peer has answered a dial, and the host's own gater has refused it. It may
-	// block. It returns why the peer is refused and what the user can do, or two empty strings if another dial
-	// may succeed. It may be nil.
-	ResolveRefusal func(ctx context.Context, refused peer.AddrInfo) (problem, fix string)
-	// NameOf returns the name of a peer for the log, or "". It must not block, and may be nil.
-	NameOf func(peer.ID) string
-	// GracePeriod returns how long the attempts to reach a peer may fail before the log warns. The id is "" if it is
-	// unknown. It must not block. If it is nil, the first failure is logged.
-	GracePeriod func(peer.ID) time.Duration
-	// LacksChain reports whether a connected peer is known to be a program without a chain. It must not block, and may be nil.
-	LacksChain func(peer.ID) bool
-	// AwaitHandshake waits until a peer that has just been dialled has completed the handshake, or says why it will not.
-	// Only the wire Connect needs it.
-	AwaitHandshake func(context.Context, peer.ID) error
-}
-
-type wired = wiring.Wires[wires]
-
 // ownRefusal is the error of a dial that has failed because this node does not admit the peer.
 type ownRefusal struct{ problem, fix string }
 
@@ -94,7 +73,7 @@ func (r *ownRefusal) Error() string { return r.problem }
 // reason, or the result of another dial once the obstacle is gone.
 func (c *Connector) resolveRefusal(ctx context.Context, id peer.ID, err error) error {
 	refused := peer.AddrInfo{ID: id, Addrs: gatedAddrs(err)}
-	resolve := wiring.Of(&c.cfg).ResolveRefusal
+	resolve := c.cfg.ResolveRefusal
 	if len(refused.Addrs) == 0 || resolve == nil {
 		return err
 	}

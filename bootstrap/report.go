@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // The log has one warning for each cause, however many entries and attempts it concerns. Entries count as failing
@@ -75,7 +74,7 @@ func (c *Connector) report(e *entryState, f failure, now time.Time) {
 }
 
 func (c *Connector) graceOf(e *entryState) time.Duration {
-	if grace := wiring.Of(&c.cfg).GracePeriod; grace != nil {
+	if grace := c.cfg.GracePeriod; grace != nil {
 		return grace(e.solePeer())
 	}
 	return 0
@@ -114,7 +113,7 @@ func (e *entryState) solePeer() peer.ID {
 
 // logAttrs describes some entries. Of those that lead to the same peer, it takes the first.
 func (c *Connector) logAttrs(entries []*entryState) []any {
-	nameOf := wiring.Of(&c.cfg).NameOf
+	nameOf := c.cfg.NameOf
 	var subjects []problems.Subject
 	var seen []peer.ID
 	for _, e := range entries {

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestPeersThatStayAwayShareOneWarningWithTheirNames(t *testing.T) {
@@ -18,8 +16,8 @@ func TestPeersThatStayAwayShareOneWarningWithTheirNames(t *testing.T) {
 		self := hosts[0].ID()
 		names := map[peer.ID]string{hosts[1].ID(): "south", hosts[2].ID(): "west", hosts[3].ID(): "east"}
 		var cfg Config
-		wiring.Of(&cfg).NameOf = func(id peer.ID) string { return names[id] }
-		wiring.Of(&cfg).GracePeriod = func(peer.ID) time.Duration { return 5 * time.Second }
+		cfg.NameOf = func(id peer.ID) string { return names[id] }
+		cfg.GracePeriod = func(peer.ID) time.Duration { return 5 * time.Second }
 		for _, h := range hosts[1:] {
 			cfg.Entries = append(cfg.Entries, entryOf(h))
 			if err := net.UnlinkPeers(self, h.ID()); err != nil {
@@ -53,7 +51,7 @@ func TestEachCauseHasItsOwnWarning(t *testing.T) {
 	h := newHost(t, newKey(t), "0")
 	log := &logBuffer{}
 	cfg := Config{Network: testNetwork{host: h}, Logger: log.logger(), Entries: entries(t, "a.test", "b.test", "c.test", "d.test")}
-	wiring.Of(&cfg).GracePeriod = func(peer.ID) time.Duration { return time.Second }
+	cfg.GracePeriod = func(peer.ID) time.Duration { return time.Second }
 	c, err := New(h, cfg)
 	if err != nil {
 		t.Fatal(err)

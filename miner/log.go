@@ -6,15 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
-
-// wires are the settings that only the node makes in a Config.
-type wires struct {
-	ByTurns bool // validators take turns, so the log does not speak of mining
-}
-
-type wired = wiring.Wires[wires]
 
 // messages are those of a miner's log.
 type messages struct{ made, late, paused, resumed, failed string }
@@ -31,7 +23,7 @@ var (
 )
 
 func (m *Miner) messages() messages {
-	if wiring.Of(&m.cfg.wired).ByTurns {
+	if m.cfg.ByTurns {
 		return messagesByTurns
 	}
 	return messagesOfMining
@@ -40,7 +32,7 @@ func (m *Miner) messages() messages {
 // logBlock logs a block that the ledger has accepted.
 func (m *Miner) logBlock(ctx context.Context, b *chain.Block, took time.Duration) {
 	attrs := []any{"height", b.Height, "hash", b.Hash}
-	if !wiring.Of(&m.cfg.wired).ByTurns {
+	if !m.cfg.ByTurns {
 		attrs = append(attrs, "nonce", b.Nonce, "difficulty", b.Difficulty)
 	}
 	attrs = append(attrs, "transactions", len(b.Transactions), "took", took)

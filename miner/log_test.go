@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
@@ -22,7 +21,7 @@ func TestLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
 			w.refusal = refusal
 			policy := newBarrier("no peers")
 			cfg := Config{Sealer: &sleeper{takes: 300 * time.Millisecond}, Empty: true, Policy: policy}
-			wiring.Of(&cfg).ByTurns = true
+			cfg.ByTurns = true
 			stop := start(t, w.miner(t, cfg))
 			synctest.Wait()
 			policy.set("")

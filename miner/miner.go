@@ -62,8 +62,6 @@ type Policy interface {
 
 // Config configures a Miner.
 type Config struct {
-	wired
-
 	Address chain.Address // gets reward and fees
 	Note    string        // the block's data, at most chain.MaxNoteBytes of UTF-8
 	Sealer  Sealer        // required; NewCPU makes one
@@ -74,6 +72,8 @@ type Config struct {
 	Now func() time.Time // nil is time.Now
 	// Needed reports whether to make a block without transactions although Empty is false. nil: never.
 	Needed func() bool
+
+	ByTurns bool // validators take turns, so the log does not speak of mining
 }
 
 // Idle is the Reason of a miner that makes no empty blocks and has no transactions.

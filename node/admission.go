@@ -24,8 +24,6 @@ import (
 // Admission decides who may join the network of a node. It has the node's invitations, and the
 // members of its group. It is safe for concurrent use.
 type Admission struct {
-	admissionWired
-
 	node    *Node
 	invited *invite.List
 	members *members.List

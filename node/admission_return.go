@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/peerlist"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -37,7 +36,7 @@ func (a *Admission) resolveRefusal(ctx context.Context, refused peer.AddrInfo) (
 	if theirs == nil {
 		return peerlist.Explain(a.node.key.address, known, nil)
 	}
-	if err := wiring.Of(a.members).Offer(theirs); err != nil {
+	if err := a.members.Offer(theirs); err != nil {
 		return fmt.Sprintf("%s, and its list cannot be taken: %v", problems.NotListed, err), "check the disk of the data directory"
 	}
 	own := a.members.Document()

@@ -1,10 +1,6 @@
 package node
 
-import (
-	"fmt"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-)
+import "fmt"
 
 // slowLinkRate is the rate in bytes a second below which a busy link is worth a warning. Above it, a block of the
 // default size takes less than two seconds.
@@ -13,7 +9,7 @@ const slowLinkRate = 500_000
 // whySlowLink returns why the node is behind if it waits for its link, or "". With one sender, the node cannot know at
 // which end the link is slow.
 func (n *Node) whySlowLink() string {
-	link := wiring.Of(n.net).BusyLink()
+	link := n.net.BusyLink()
 	if link == nil || link.BytesPerSecond >= slowLinkRate || !n.net.Sync().MustCatchUp() {
 		return ""
 	}

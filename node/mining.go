@@ -10,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
@@ -54,7 +53,7 @@ func (n *Node) assembleMiner() (err error) {
 		Logger:  n.log,
 		Now:     cfg.Now,
 	}
-	wiring.Of(&config).ByTurns = cfg.Params.ByTurns()
+	config.ByTurns = cfg.Params.ByTurns()
 	n.miner, err = miner.New(n.producer, n.producer.Submit, config)
 	return err
 }
@@ -91,10 +90,11 @@ func (p *miningPolicy) update() (blocked bool) {
 	return p.found.Holds()
 }
 
-// noExternalMining implements nodeWires.NoExternalMining. It asks the table itself, because a node that does not mine
+// NoExternalMining returns why a miner outside the node must not extend the tip now, as the code of a check and a
+// sentence, or two empty strings. It asks the table itself, because a node that does not mine
 // has no miningPolicy. An operator who starts a miner has decided not to wait for a first peer, and one who
 // pauses the node's own miner means no other.
-func (n *Node) noExternalMining() (code, why string) {
+func (n *Node) NoExternalMining() (code, why string) {
 	probes := n.conditions // a copy
 	probes[condition.Starting] = nil
 	probes[condition.PausedByUser] = nil
@@ -109,7 +109,7 @@ func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 		if n.policy != nil { // other nodes only monitor their clock
 			peersChanged, chainChanged = n.net.Changed(), n.ledger.Changed()
 		}
-		if !n.hadPeer.Load() && wiring.Of(n.net).HasMetNetwork() {
+		if !n.hadPeer.Load() && n.net.HasMetNetwork() {
 			n.hadPeer.Store(true)
 		}
 		clock.check()

@@ -3,7 +3,6 @@ package node
 import (
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
@@ -25,7 +24,7 @@ func TestEachCauseThatStopsBlocksStopsExternalMinersExceptThoseOfTheOwnMiner(t *
 			if row := cause.Row(); row.Effects&condition.NoBlocks != 0 && !isAboutOwnMiner {
 				wantCode, wantWhy = row.Code, "the cause holds"
 			}
-			if code, why := wiring.Of(n).NoExternalMining(); code != wantCode || why != wantWhy {
+			if code, why := n.NoExternalMining(); code != wantCode || why != wantWhy {
 				t.Errorf("mining %t, cause %d: want %q and %q, got %q and %q", mine, cause, wantCode, wantWhy, code, why)
 			}
 			n.conditions[cause] = probe
@@ -35,7 +34,7 @@ func TestEachCauseThatStopsBlocksStopsExternalMinersExceptThoseOfTheOwnMiner(t *
 
 func TestOwnMinerStillWaitsForPeersAfterAnExternalOneHasAsked(t *testing.T) {
 	n := openWith(t, condition.Starting)
-	wiring.Of(n).NoExternalMining()
+	n.NoExternalMining()
 	if !n.policy.update() {
 		t.Error("the own miner no longer waits")
 	}

@@ -24,12 +24,11 @@ func (n *Node) whyPausedByUser() string {
 }
 
 // IsMinerPaused reports whether the user has paused the node's own miner.
-func (w *nodeWires) IsMinerPaused() bool { return w.n.pausedByUser.Load() }
+func (n *Node) IsMinerPaused() bool { return n.pausedByUser.Load() }
 
 // SetMinerPaused begins or ends the user's pause of the node's own miner, and reports whether that has changed
 // anything. The pause is not stored. The error matches nodeerr.ErrNoMiner or nodeerr.ErrNoPause.
-func (w *nodeWires) SetMinerPaused(ctx context.Context, paused bool) (changed bool, err error) {
-	n := w.n
+func (n *Node) SetMinerPaused(ctx context.Context, paused bool) (changed bool, err error) {
 	if n.miner == nil {
 		return false, fmt.Errorf("%w, because it was started with --mine=false; to mine, restart it without that setting", nodeerr.ErrNoMiner)
 	}

@@ -10,22 +10,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
-// admissionWires is what Admission offers only to this module.
-type admissionWires struct{ host host.Host }
-
-type admissionWired = wiring.Wires[admissionWires]
-
 // SharesGenesis reports whether the node hands out its genesis file now.
-func (w *admissionWires) SharesGenesis() bool {
-	return slices.Contains(w.host.Mux().Protocols(), openchain.Protocol)
+func (a *Admission) SharesGenesis() bool {
+	return slices.Contains(a.node.host.Mux().Protocols(), openchain.Protocol)
 }
 
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
-	wiring.Of(&a.admissionWired).host = h
 	cfg := &a.node.cfg
 	if !a.mayShareGenesis() {
 		return nil

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"path/filepath"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // brokenRule describes the stored block that the program's rules refused when the directory was opened. It returns
 // nil if there was none, or if that block has left the best chain.
 func (d *Directory) brokenRule() *health.BrokenRule {
-	found := wiring.Of(d.ledger).BrokenRule
+	found := d.ledger.BrokenRule()
 	if found == nil {
 		return nil
 	}

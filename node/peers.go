@@ -7,8 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // MissingPeers returns the peers that the node wants and has failed to reach, the most important first.
@@ -38,17 +36,17 @@ func (n *Node) ForgetPeers(ctx context.Context, id peer.ID) ([]peer.ID, error) {
 }
 
 // ConnectPeer dials an address once, and returns the peers there that have completed the handshake. If there is
-// none, the error is a *peerwiring.ConnectError. It blocks for less than 30 seconds.
-func (w *nodeWires) ConnectPeer(ctx context.Context, entry bootstrap.Entry) ([]peer.ID, error) {
-	if !w.n.isRunning() {
-		return nil, &peerwiring.ConnectError{Problem: "this node has not started its network yet", Fix: "try again in a moment"}
+// none, the error is a *bootstrap.ConnectError. It blocks for less than 30 seconds.
+func (n *Node) ConnectPeer(ctx context.Context, entry bootstrap.Entry) ([]peer.ID, error) {
+	if !n.isRunning() {
+		return nil, &bootstrap.ConnectError{Problem: "this node has not started its network yet", Fix: "try again in a moment"}
 	}
-	return wiring.Of(w.n.connector).Connect(ctx, entry)
+	return n.connector.Connect(ctx, entry)
 }
 
 // isNamedByUser reports whether a bootstrap entry leads to a peer, or ConnectPeer is dialling it.
 func (n *Node) isNamedByUser(id peer.ID) bool {
-	return n.connector.Configured(id) || wiring.Of(n.connector).DialSource(id) == peerwiring.FoundByConnect
+	return n.connector.Configured(id) || n.connector.DialSource(id) == bootstrap.FoundByConnect
 }
 
 // hasOtherValidator reports whether the chain has a validator besides this node.

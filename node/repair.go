@@ -16,7 +16,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -170,7 +169,7 @@ func (p repairPeers) Blocks(ctx context.Context, hashes []chain.Hash) ([]*chain.
 
 func (p repairPeers) Hashes(ctx context.Context, after chain.Hash, to chain.Cursor) ([]chain.Hash, error) {
 	return askAnyPeer(p.node, func(id peer.ID) (hashes []chain.Hash, err error) {
-		err = wiring.Of(p.node.net).FetchHashes(ctx, id, []chain.Hash{after}, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) })
+		err = p.node.net.FetchHashes(ctx, id, []chain.Hash{after}, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) })
 		return hashes, err
 	})
 }

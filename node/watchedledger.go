@@ -5,7 +5,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
 )
 
@@ -16,15 +15,6 @@ type watchedLedger struct {
 	watch *blockwatch.Watch
 	now   func() time.Time
 }
-
-// The network finds these abilities of the ledger and its pool by type assertions.
-var (
-	_ wiring.VersionedLedger = watchedLedger{}
-	_ wiring.FinalLedger     = watchedLedger{}
-	_ wiring.RequiringLedger = watchedLedger{}
-	_ wiring.BlockDecoder    = (*ledger.Transactions)(nil)
-	_ wiring.BatchPool       = (*ledger.Transactions)(nil)
-)
 
 // CheckHeader implements p2p.Ledger. The network has verified the seal.
 func (l watchedLedger) CheckHeader(h *chain.Header) error {

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -70,7 +69,7 @@ type decodedBlock struct {
 // decodeBlock applies the rules that need nothing but the message, such as the proof of work.
 func (g *gossip) decodeBlock(message []byte) (decodedBlock, error) {
 	if formOf(message) == wholeForm {
-		b, err := g.decodeWhole(message)
+		b, err := g.n.pool.DecodeBlock(message)
 		if err != nil {
 			return decodedBlock{}, reputation.DecodeError(message, err)
 		}
@@ -81,14 +80,6 @@ func (g *gossip) decodeBlock(message []byte) (decodedBlock, error) {
 		return decodedBlock{}, reputation.DecodeError(message, err)
 	}
 	return decodedBlock{header: &compact.Header, compact: compact}, nil
-}
-
-// decodeWhole is Rules.DecodeBlock, but skips the signatures that the mempool has checked already.
-func (g *gossip) decodeWhole(message []byte) (*chain.Block, error) {
-	if pool, ok := g.n.pool.(wiring.BlockDecoder); ok {
-		return pool.DecodeBlock(message)
-	}
-	return g.n.rules.DecodeBlock(message)
 }
 
 func (g *gossip) checkHeader(ctx context.Context, from peer.ID, h *chain.Header) error {
@@ -199,7 +190,7 @@ func (g *gossip) publishLoop(ctx context.Context) {
 			}
 			continue
 		}
-		reverted, others := wiring.Of(n).TakeUnblocked()
+		reverted, others := n.pool.TakeUnblocked()
 		n.txRelay.republish(reverted)
 		for _, tx := range others {
 			n.PublishTransaction(tx)

@@ -158,7 +158,7 @@ func TestFetchHeadersPassesNoWrongSignatureOn(t *testing.T) {
 		a.dial(t, b)
 		locator := []chain.Hash{h.PrevHash}
 		var blocks []chain.Cursor
-		err := a.fetchHashes(t.Context(), b.host.ID(), locator, h.Cursor(), func(block chain.Cursor, _ chain.Hash) { blocks = append(blocks, block) })
+		err := a.FetchHashes(t.Context(), b.host.ID(), locator, h.Cursor(), func(block chain.Cursor, _ chain.Hash) { blocks = append(blocks, block) })
 		if err != nil || len(blocks) != 1 || blocks[0] != h.Cursor() {
 			t.Errorf("want the hash, which does not depend on the signature, got %v: %v", blocks, err)
 		}

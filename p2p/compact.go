@@ -102,7 +102,7 @@ func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.Compact
 // keepTransactions adds transactions of a block to the pool. It does not relay them, because the peers are getting that block too.
 func (g *gossip) keepTransactions(from peer.ID, txs []*chain.Transaction) {
 	if g.n.rules.VerifyTransactions(txs) == nil { // Otherwise the check of the block finds who is to blame.
-		g.n.txRelay.batches().AddEach(gossipSource(from), txs) // What the pool refuses is still part of the block.
+		g.n.pool.AddEach(gossipSource(from), txs) // What the pool refuses is still part of the block.
 	}
 }
 

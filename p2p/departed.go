@@ -26,3 +26,8 @@ func (p Peer) isOutdated(announced, now time.Time) bool {
 	isEphemeral := strings.HasPrefix(p.Agent, EphemeralAgent)
 	return announced.After(p.DisconnectedAt) || isEphemeral && now.Sub(p.DisconnectedAt) > ephemeralListedFor
 }
+
+// IsOutdated reports whether a peer of Peers has disconnected in an ordinary way, and should no longer be shown as absent.
+func (n *Network) IsOutdated(p Peer) bool {
+	return p.isOutdated(n.discovery.LastAnnounced(p.ID), n.cfg.Now())
+}

@@ -7,19 +7,18 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 var errLacksStatus = errors.New("it is a libp2p program without " + string(statusProtocol))
 
 // AwaitHandshake waits until a peer that has just been dialled has completed the handshake, or says why it will not.
-// The error may be peerwiring.ErrHungUp or that of ctx.
-func (w *wires) AwaitHandshake(ctx context.Context, id peer.ID) error {
-	n := w.n
+// The error may be peerstream.ErrHungUp or that of ctx.
+func (n *Network) AwaitHandshake(ctx context.Context, id peer.ID) error {
 	r := n.remote(id)
 	if r == nil {
-		return peerwiring.ErrHungUp
+		return peerstream.ErrHungUp
 	}
 	for ctx.Err() == nil {
 		changed := n.Changed()
@@ -41,7 +40,7 @@ func (r *remote) handshakeOutcome(lacksStatus bool) (isOver bool, err error) {
 	case r.guest != nil, lacksStatus && r.Reason == reputation.ReasonNoAnswer:
 		return true, errLacksStatus
 	case r.Reason == reputation.ReasonClosed:
-		return true, peerwiring.ErrHungUp
+		return true, peerstream.ErrHungUp
 	case r.Reason != "" && r.Detail != "":
 		return true, fmt.Errorf("%s: %s", r.Reason, r.Detail)
 	case r.Reason != "":

@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/votefilter"
 )
 
@@ -29,10 +28,9 @@ func newVoteFilter(n *Network) *votefilter.Filter {
 	if n.cfg.Finality == nil || n.rules.Params.Consensus == "stake" {
 		return nil
 	}
-	missed, _ := n.cfg.Finality.(peerwiring.MissedVotes)
 	return votefilter.New(votefilter.Config{
 		Network: filterNetwork{n}, Self: n.host.ID(), Topic: topicFinality, MessageID: messageID,
-		AddVote: n.cfg.Finality.AddVote, Missed: missed,
+		AddVote: n.cfg.Finality.AddVote, AddMissedVote: n.cfg.Finality.AddMissedVote,
 	})
 }
 

@@ -19,6 +19,10 @@ type Finality interface {
 	// AddVote takes a message of the topic finality. Its errors are like those of the ledger:
 	// only one that matches chain.ErrInvalid blames the sender.
 	AddVote(from peer.ID, raw []byte) error
+	// AddMissedVote is AddVote, but also returns nil for a new and valid vote of a recent decision.
+	AddMissedVote(from peer.ID, raw []byte) error
+	// AwaitsTrusted says why the node still waits for the block that its operator trusts, or returns "".
+	AwaitsTrusted() string
 	// Answer returns the answer to the request line of /lp2p/finality/1.
 	Answer(request []byte) ([][]byte, error)
 	// CatchUp is called before a peer's claim counts that decision number seq has made a block

@@ -1,10 +1,9 @@
 package p2p
 
 import (
-	"github.com/libp2p/go-libp2p/core/peer"
+	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // A peer counts as found by whatever has led to its first connection with a handshake since the node's start. If the
@@ -21,7 +20,34 @@ func (n *Network) foundBy(id peer.ID, direction string) string {
 		return by
 	}
 	if direction == inbound {
-		return peerwiring.FoundByInbound
+		return FoundByInbound
 	}
-	return wiring.Of(n).DialSource(id)
+	return n.discovery.DialSource(id)
 }
+
+// FoundByInbound is the FoundBy of a peer that has dialled the node. Discovery names the other ways.
+const FoundByInbound = "inbound"
+
+// Discovery is what a Network needs of package bootstrap. No method blocks.
+type Discovery interface {
+	// DialSource says what has led to the dial of a peer that is under way, or returns "".
+	DialSource(peer.ID) string
+	// WasAnnounced reports whether mDNS has announced a peer.
+	WasAnnounced(peer.ID) bool
+	// LastAnnounced returns when mDNS last announced a peer, or zero if it has said goodbye since.
+	LastAnnounced(peer.ID) time.Time
+}
+
+// SetDiscovery must be called before the host listens or dials. It is no argument of New, because
+// discovery in turn needs the Network.
+func (n *Network) SetDiscovery(d Discovery) { n.discovery = d }
+
+// noDiscovery is that of a Network whose owner dials by itself.
+type noDiscovery struct{}
+
+func (noDiscovery) DialSource(peer.ID) string       { return "" }
+func (noDiscovery) WasAnnounced(peer.ID) bool       { return false }
+func (noDiscovery) LastAnnounced(peer.ID) time.Time { return time.Time{} }
+
+// WasAnnounced reports whether mDNS has announced a peer.
+func (n *Network) WasAnnounced(id peer.ID) bool { return n.discovery.WasAnnounced(id) }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestFirstConnectionDecidesHowAPeerWasFound(t *testing.T) {
@@ -16,15 +14,15 @@ func TestFirstConnectionDecidesHowAPeerWasFound(t *testing.T) {
 		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
 		var source atomic.Value
 		source.Store("mdns")
-		wiring.Of(a.Network).DialSource = func(peer.ID) string { return source.Load().(string) }
-		wiring.Of(b.Network).DialSource = wiring.Of(a.Network).DialSource
+		a.SetDiscovery(dialsFrom{source: &source})
+		b.SetDiscovery(dialsFrom{source: &source})
 		check := func(when string) {
 			t.Helper()
 			for _, side := range []struct {
 				node, peer *testNode
 				want       string
 			}{{a, b, "mdns"}, {b, a, "inbound"}} {
-				if got := wiring.Of(side.node.Network).FoundBy(side.node.peer(side.peer)); got != side.want {
+				if got := side.node.peer(side.peer).FoundBy; got != side.want {
 					t.Errorf("%s: want %s, got %q", when, side.want, got)
 				}
 				if log := side.node.log; log.count("found_by="+side.want) != 1 || log.count("found_by") != 1 {
@@ -62,8 +60,16 @@ func TestLogDoesNotGuessHowAPeerWasFound(t *testing.T) {
 		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
 		a.dial(t, b)
 		awaitMesh(t, a, b)
-		if a.log.count("found_by") != 0 || a.peer(b).foundBy != "" {
+		if a.log.count("found_by") != 0 || a.peer(b).FoundBy != "" {
 			t.Error("a network without a connector claims to know the source of a dial")
 		}
 	})
 }
+
+// dialsFrom is a Discovery whose dials all have one source.
+type dialsFrom struct {
+	noDiscovery
+	source *atomic.Value
+}
+
+func (d dialsFrom) DialSource(peer.ID) string { return d.source.Load().(string) }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -20,7 +19,7 @@ func TestTopicBlocksKeepsItsOutcomesAndItsLastRejection(t *testing.T) {
 		b := start(t, newMemory(rules), nil)
 		a.dial(t, b)
 		awaitMesh(t, a, b)
-		counts := wiring.Of(b.Network).BlocksTopic
+		counts := b.Network.BlocksTopic
 
 		good := child(a.memory.Tip(), "good")
 		if err := a.PublishBlock(t.Context(), good); err != nil {

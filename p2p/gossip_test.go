@@ -475,6 +475,13 @@ func (t panickingLedger) AddTransaction(src chain.Source, tx *chain.Transaction)
 	return t.memory.AddTransaction(src, tx)
 }
 
+func (t panickingLedger) AddEach(src chain.Source, txs []*chain.Transaction) ([]bool, []error) {
+	if slices.ContainsFunc(txs, func(tx *chain.Transaction) bool { return tx.Data == "panic" }) {
+		panic("a bug in validating transactions")
+	}
+	return t.memory.AddEach(src, txs)
+}
+
 // TestPanicInValidatorDropsOnlyThatMessage also checks that repeated panics are logged only a
 // few times, and that the sender is not penalized.
 func TestPanicInValidatorDropsOnlyThatMessage(t *testing.T) {

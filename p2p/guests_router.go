@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/guests"
 )
 
@@ -61,7 +60,7 @@ func (h guestlessHost) SetStreamHandler(id protocol.ID, route network.StreamHand
 func (h guestlessHost) awaitKind(id peer.ID) *guests.Guest {
 	n := h.n
 	for {
-		limit, _ := wiring.Of(n).GuestLimit()
+		limit, _ := n.cfg.GuestLimit()
 		n.mu.Lock()
 		r, changed := n.remotes[id], n.changed
 		var guest *guests.Guest

@@ -51,7 +51,7 @@ func (g *gossip) addGuestBlock(ctx context.Context, from peer.ID, raw []byte) er
 	if formOf(raw) == compactForm {
 		return errGuestCompact
 	}
-	b, err := g.decodeWhole(raw)
+	b, err := g.n.pool.DecodeBlock(raw)
 	if err != nil {
 		return reputation.DecodeError(raw, err)
 	}

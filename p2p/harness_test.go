@@ -402,7 +402,27 @@ func (m *memory) AddTransaction(_ chain.Source, tx *chain.Transaction) (ready bo
 
 func (m *memory) DueBlock() (b *chain.Block, src chain.Source, next time.Time) { return }
 
-func (m *memory) UnblockedTransactions() []*chain.Transaction { return nil }
+func (m *memory) TakeUnblocked() (reverted, others []*chain.Transaction) { return nil, nil }
+
+func (m *memory) Required() chain.Cursor { return chain.Cursor{} }
+
+func (m *memory) RulesVersion() uint64 { return chain.SlotRules }
+
+func (m *memory) IsEmpty() bool { return len(m.TransactionIDs(1)) == 0 }
+
+func (m *memory) DecodeBlock(raw []byte) (*chain.Block, error) { return m.rules.DecodeBlock(raw) }
+
+func (m *memory) MissingRawTransactions(ids []chain.Hash, _ map[chain.Hash][]byte) ([]chain.Hash, error) {
+	return m.MissingTransactions(ids)
+}
+
+func (m *memory) AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error) {
+	ready, errs = make([]bool, len(txs)), make([]error, len(txs))
+	for i, tx := range txs {
+		ready[i], errs[i] = m.AddTransaction(src, tx)
+	}
+	return ready, errs
+}
 
 func (m *memory) Has(hash chain.Hash) (bool, error) {
 	m.mu.Lock()

@@ -7,14 +7,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestGuestsRaiseTheLimitsOfConnectionsByTheirNumber(t *testing.T) {
 	accepted := func(guests int, from string) (count int) {
 		cfg := HostConfig{Key: newKey()}
-		wiring.Of(&cfg).MaxGuests = guests
+		cfg.MaxGuests = guests
 		h, _ := hostWith(t, cfg)
 		for ; ; count++ {
 			scope, err := h.Network().ResourceManager().OpenConnection(network.DirInbound, true, ma.StringCast(from))

@@ -5,12 +5,12 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 // withSigner runs a step of a host's start. If the signer of the key fails during it, that is the only error.
 func withSigner(key crypto.PrivKey, step func() error) error {
-	external, ok := key.(wiring.ExternalKey)
+	external, ok := key.(signer.ExternalKey)
 	if !ok {
 		return step()
 	}

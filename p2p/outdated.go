@@ -14,7 +14,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -78,7 +77,7 @@ func (o *outdatedCheck) suspects() []peer.ID {
 	if n.ledger.Certified().Height <= n.ledger.Final().Height {
 		return nil
 	}
-	if f, ok := n.cfg.Finality.(wiring.TrustAwaiter); ok && f.AwaitsTrusted() != "" {
+	if n.cfg.Finality.AwaitsTrusted() != "" {
 		return nil // keys of former validators may have signed the certificate
 	}
 	return slices.DeleteFunc(n.Handshaked(), func(id peer.ID) bool { return !isRefusedChain(n.reputation.Record(id).PauseReason) })

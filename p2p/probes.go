@@ -6,7 +6,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/event"
 
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -14,7 +13,7 @@ import (
 // file or uses its invitation in this way, and doctor checks an address. A probe is listed while it is connected, but
 // not afterwards, because it was never a peer and will not return.
 
-func isProbeAgent(agent string) bool { return strings.HasPrefix(agent, peerwiring.ProbeAgent) }
+func isProbeAgent(agent string) bool { return strings.HasPrefix(agent, ProbeAgent) }
 
 // noteIdentified keeps that a host without a handshake has told libp2p that it is a probe.
 func (n *Network) noteIdentified(e event.EvtPeerIdentificationCompleted) {
@@ -47,3 +46,7 @@ func (r *remote) isProbe() bool {
 	wasDisconnected := r.Reason != "" && r.Reason != reputation.ReasonClosed
 	return !r.Handshaked && !wasDisconnected && !slices.ContainsFunc(record.Events, isTrouble)
 }
+
+// ProbeAgent begins the agent of a host that connects with a temporary key, only to ask something (protocol §8).
+// It begins with EphemeralAgent, so that earlier releases do not wait for such a host to return either.
+const ProbeAgent = "lp2pnode-ephemeral/probe"

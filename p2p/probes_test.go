@@ -11,13 +11,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 func TestOnlyProbesVanishFromThePeers(t *testing.T) {
-	const probe = peerwiring.ProbeAgent
+	const probe = ProbeAgent
 	type visit func(a *testNode, h host.Host)
 	stay := func(*testNode, host.Host) { time.Sleep(time.Minute) }
 	penalize := func(a *testNode, h host.Host) {
@@ -71,7 +69,7 @@ func TestOnlyProbesVanishFromThePeers(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(100 * time.Millisecond)
-				if row.want == "" && !row.hasOtherChain && !wiring.Of(a.Network).IsProbe(a.Peers()[0]) {
+				if row.want == "" && !row.hasOtherChain && !a.Peers()[0].IsProbe {
 					t.Error("want it listed as a probe while it is connected")
 				}
 				if row.visit != nil {
@@ -99,12 +97,12 @@ func TestProbeThatTurnsIntoAPeerIsLoggedAndStaysOne(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
 		a, h := start(t, newMemory(rules), nil), newTestHost(t)
-		AnswerStatus(h, rules.Genesis().Hash, peerwiring.ProbeAgent)
+		AnswerStatus(h, rules.Genesis().Hash, ProbeAgent)
 		if err := h.Connect(t.Context(), a.info()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		for _, agent := range []string{"test/1", peerwiring.ProbeAgent} {
+		for _, agent := range []string{"test/1", ProbeAgent} {
 			must(QueryStatus(t.Context(), h, a.host.ID(), rules, agent))
 			time.Sleep(100 * time.Millisecond)
 		}

@@ -15,8 +15,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // A regular status nearly always repeats what its reader has itself, and its stream takes a dozen packets. So two nodes
@@ -66,7 +64,7 @@ func (s status) digest() [8]byte {
 
 func (n *Network) ownPulse() []byte {
 	own := n.status()
-	return pulse{own.Time, own.digest(), wiring.Of(n).HasTransactions()}.encode()
+	return pulse{own.Time, own.digest(), !n.pool.IsEmpty()}.encode()
 }
 
 // checkStatus is askStatus, but begins a regular exchange with a pulse.
@@ -224,9 +222,7 @@ func (r *remote) notePool(hasTransactions bool) {
 	r.emptyPoolAt = emptyAt
 }
 
-var _ peerwiring.RestingNetwork = client{}
-
-// HasEmptyPool implements peerwiring.RestingNetwork.
+// HasEmptyPool implements chainsync.Network.
 func (c client) HasEmptyPool(id peer.ID) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()

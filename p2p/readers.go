@@ -55,14 +55,13 @@ func (n *Network) identifiedAgent(id peer.ID) string {
 
 const agentKey = "AgentVersion" // in the peerstore
 
-// nodes returns the peers of Handshaked that are not readers.
-func (n *Network) nodes() []peer.ID { return slices.DeleteFunc(n.Handshaked(), n.lacksChain) }
+// Nodes returns the peers of Handshaked that are not readers.
+func (n *Network) Nodes() []peer.ID { return slices.DeleteFunc(n.Handshaked(), n.lacksChain) }
 
 // HasMetNetwork reports whether a peer of Handshaked is known to be a node, or was named by the user. The status of a
 // reader can overtake its identify, so a peer that is not identified counts only after a moment. The protocol allows a
 // node to lack identify.
-func (w *wires) HasMetNetwork() bool {
-	n := w.n
+func (n *Network) HasMetNetwork() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for id, r := range n.remotes {
@@ -73,4 +72,9 @@ func (w *wires) HasMetNetwork() bool {
 		}
 	}
 	return false
+}
+
+// LacksChain reports whether a connected peer is known to be a reader or a guest. It does not block.
+func (n *Network) LacksChain(id peer.ID) bool {
+	return n.lacksChain(id) || n.isGuest(id) // A guest may lack identify.
 }

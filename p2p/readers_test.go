@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // In a permissioned network, examples/subscribe needs the key of a member, and that member's node may be running.
@@ -37,7 +36,7 @@ func TestReaderWithTheKeyOfAConnectedNodeDoesNotHideIt(t *testing.T) {
 						t.Fatal(err)
 					}
 					time.Sleep(time.Second) // for identify and the handshake
-					if len(a.nodes()) != 1 {
+					if len(a.Nodes()) != 1 {
 						t.Errorf("after %s has connected, the peer is no node", name)
 					}
 					hosts[name] = h
@@ -47,7 +46,7 @@ func TestReaderWithTheKeyOfAConnectedNodeDoesNotHideIt(t *testing.T) {
 				id := hosts[leaves].ID()
 				await(t, "one connection to end", func() bool { return len(a.host.Network().ConnsToPeer(id)) == 1 })
 				time.Sleep(time.Minute)
-				if isNode := len(a.nodes()) == 1; isNode != (leaves == "the reader") {
+				if isNode := len(a.Nodes()) == 1; isNode != (leaves == "the reader") {
 					t.Errorf("after %s has left, the peer is a node: %t", leaves, isNode)
 				}
 			})
@@ -111,15 +110,15 @@ func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 					t.Fatal(err)
 				}
 				await(t, "the handshake", func() bool { return a.isHandshaked(h.ID()) })
-				atOnce := wiring.Of(a.Network).HasMetNetwork()
+				atOnce := a.Network.HasMetNetwork()
 				time.Sleep(handshakeTimeout)
-				if got := [2]bool{atOnce, wiring.Of(a.Network).HasMetNetwork()}; got != row.endsWait {
+				if got := [2]bool{atOnce, a.Network.HasMetNetwork()}; got != row.endsWait {
 					t.Errorf("want the miner's wait to end %v, got %v", row.endsWait, got)
 				}
 				_, hasClock := a.Clocks()[h.ID()]
 				for what, counts := range map[string]bool{
-					"the nodes":         slices.Contains(a.nodes(), h.ID()),
-					"the list":          !a.Peers()[0].isReader,
+					"the nodes":         slices.Contains(a.Nodes(), h.ID()),
+					"the list":          !a.Peers()[0].IsReader,
 					"the clocks":        hasClock,
 					"the peers of sync": len(a.client.Peers(func(chain.Head) bool { return true })) > 0,
 				} {
@@ -131,8 +130,8 @@ func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 				_ = h.Close()
 				await(t, "it to leave", func() bool { return len(a.Handshaked()) == 0 })
 				time.Sleep(time.Hour) // libp2p forgets its protocols
-				if left := a.Peers()[0]; left.isReader == row.isNode {
-					t.Errorf("after it has left, it is listed as a reader: %t", left.isReader)
+				if left := a.Peers()[0]; left.IsReader == row.isNode {
+					t.Errorf("after it has left, it is listed as a reader: %t", left.IsReader)
 				}
 			})
 		})

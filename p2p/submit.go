@@ -14,7 +14,7 @@ import (
 // The block is returned whenever it could be decoded, also with an error. The error matches one of
 // the errors of package chain, or else it is this node's own fault.
 func (n *Network) SubmitBlock(ctx context.Context, raw []byte) (*chain.Block, error) {
-	b, err := n.gossip.decodeWhole(raw)
+	b, err := n.pool.DecodeBlock(raw)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"slices"
@@ -52,6 +53,14 @@ type voters struct {
 	seq        uint64
 }
 
+// serveUnlessReleased ignores the list of a peer that lacks the protocol, because an earlier release sends none.
+func serveUnlessReleased(ctx context.Context, r *remote, st lineStream) error {
+	if !supports(r.n.host, r.ID, directProtocol) {
+		return nil
+	}
+	return serveDirectList(ctx, r, st)
+}
+
 // startVoters returns after the nodes have heard each other. The first ones are released: they neither speak
 // /lp2p/direct/1 nor send a list.
 func startVoters(t *testing.T, rules *chain.Rules, validators, followers, released int) *voters {
@@ -60,14 +69,11 @@ func startVoters(t *testing.T, rules *chain.Rules, validators, followers, releas
 	for i := range validators + followers {
 		l := changingValidators{newMemory(rules), &shared}
 		votes := &anyVotes{}
-		n := start(t, l.memory, l, func(cfg *Config) {
-			cfg.Finality = votes
-			if i < released {
-				cfg.Finality = struct{ Finality }{votes}
-			}
-		})
+		n := start(t, l.memory, l, func(cfg *Config) { cfg.Finality = votes })
 		if i < released {
 			n.host.RemoveStreamHandler(directProtocol)
+		} else if released > 0 {
+			n.server.handle(t.Context(), directProtocol, serveUnlessReleased)
 		}
 		v.nodes = append(v.nodes, n)
 		v.votes = append(v.votes, votes)

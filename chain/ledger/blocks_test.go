@@ -322,7 +322,7 @@ func TestRevertedTransactionsGoBackToThePool(t *testing.T) {
 	if len(block.Transactions) != 1 || block.Transactions[0].ID() != second.ID() {
 		t.Fatalf("want the second transfer back in the pool, the template has %d transactions", len(block.Transactions))
 	}
-	if freed := w.ledger.Transactions().UnblockedTransactions(); len(freed) != 1 || freed[0].ID() != second.ID() {
+	if freed := slices.Concat(w.ledger.Transactions().TakeUnblocked()); len(freed) != 1 || freed[0].ID() != second.ID() {
 		t.Errorf("want it to be published again, got %d", len(freed))
 	}
 }
@@ -491,7 +491,7 @@ func TestNoTransactionIsLostUnderConcurrentUse(t *testing.T) {
 		},
 		func() error { _, _, err := w.ledger.Since(w.rules.Genesis().Cursor(), 5); return err },
 		func() error {
-			w.ledger.Transactions().UnblockedTransactions()
+			w.ledger.Transactions().TakeUnblocked()
 			w.ledger.Stats()
 			w.ledger.Busy()
 			return nil

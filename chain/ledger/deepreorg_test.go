@@ -10,7 +10,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestOnlyAVeryDeepReorgIsAnnounced(t *testing.T) {
@@ -30,7 +29,7 @@ func TestOnlyAVeryDeepReorgIsAnnounced(t *testing.T) {
 			w := newWorld(t)
 			log, lifts := &bytes.Buffer{}, 0
 			cfg := ledger.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
-			wiring.Of(&cfg).MakeRoom = func() func() { return func() { lifts++ } }
+			cfg.MakeRoom = func() func() { return func() { lifts++ } }
 			var err error
 			if w.ledger, err = ledger.Open(w.store, w.rules, cfg); err != nil {
 				t.Fatal(err)

@@ -6,21 +6,15 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // This file has the policy for the end of a ledger (protocol §12.14). An ended ledger holds nothing above its last
 // block, neither blocks nor waiting transactions. Otherwise a withdrawal in such a block would give different statuses
 // on different nodes, and a waiting record would stay pending for ever.
 
-// wires has the methods of Finality that only the other parts of a node call.
-type wires struct{ f *Finality }
-
-type wired = wiring.Wires[wires]
-
 // WouldEnd reports whether a decision for a stored block would be the last one of the ledger. Without mu.
-func (w *wires) WouldEnd(c chain.Cursor) bool {
-	after, err := w.f.turnsAfter(c)
+func (f *Finality) WouldEnd(c chain.Cursor) bool {
+	after, err := f.turnsAfter(c)
 	return err == nil && ending.HasEnded(after.validators)
 }
 
@@ -81,7 +75,7 @@ func (l *Ledger) trimToEnd() error {
 
 // dropAll empties the pool and its copy on disk. With mu held.
 func (p *Transactions) dropAll() error {
-	return p.deleteRows(p.unsaved.forget(wiring.Of(p.pool).DropAll()...)...)
+	return p.deleteRows(p.unsaved.forget(p.pool.DropAll()...)...)
 }
 
 // errImportEnded stops an import at the end of the ledger. The export of an earlier release has more blocks.

@@ -21,8 +21,6 @@ var ErrConflict = errors.New("decisions of the validators conflict")
 // Finality applies the decisions of the validators to a ledger. It is safe for concurrent use.
 // Below, mu is the lock of the ledger.
 type Finality struct {
-	wired
-
 	ledger    *Ledger
 	turns     lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
 	conflict  atomic.Pointer[error]        // of decisions, or nil; written under mu

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // keptPanics is for how many blocks the ledger remembers a panic. Those with the most work stay, so that cheap blocks
@@ -52,7 +51,7 @@ func (r *rulePanics) add(p rulePanic) {
 // notePanic remembers a block whose verification has ended in a panic, and returns why the block is not added. That is
 // the same error, unless the block cannot be executed and is therefore invalid anyway. With mu held.
 func (l *Ledger) notePanic(b *chain.Block, why error) error {
-	panicked, ok := errors.AsType[*wiring.RulePanicError](why)
+	panicked, ok := errors.AsType[*chain.RulePanicError](why)
 	parent, err := l.verifier.storedState(b.PrevHash)
 	if !ok || err != nil { // The parent of a block from gossip may not be stored yet. Sync brings the block again.
 		return why
@@ -73,8 +72,7 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 
 // RulePanic returns the block of a better chain that the ledger cannot pass because a rule of the embedding program
 // has panicked there, or nil. It does not wait for a block that is being added.
-func (w *ledgerWires) RulePanic() *rulePanic {
-	l := w.l
+func (l *Ledger) RulePanic() *rulePanic {
 	for _, p := range l.panics.list() {
 		if p.work.Cmp(l.Tip().Work) <= 0 {
 			break

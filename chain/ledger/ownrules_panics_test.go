@@ -11,7 +11,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // buggyWorld has a program whose rule for headers panics at each block whose name begins with p.
@@ -24,8 +23,8 @@ type buggyWorld struct {
 func newBuggyWorld(t *testing.T) *buggyWorld {
 	w := &buggyWorld{world: newWorld(t), atP: func() error { panic("a bug of the program") }}
 	cfg := ledger.Config{Now: func() time.Time { return w.now }, Logger: slog.New(slog.NewTextHandler(&w.log, nil))}
-	wiring.Of(&cfg).CheckTransaction = refuseBadTexts
-	wiring.Of(&cfg).CheckHeader = func(h chain.Header) error {
+	cfg.CheckTransaction = refuseBadTexts
+	cfg.CheckHeader = func(h chain.Header) error {
 		if strings.HasPrefix(h.Data, "p") {
 			return w.atP()
 		}
@@ -42,7 +41,7 @@ func newBuggyWorld(t *testing.T) *buggyWorld {
 func (w *buggyWorld) requireFault(want string) {
 	w.t.Helper()
 	got := ""
-	if p := wiring.Of(w.ledger).RulePanic(); p != nil {
+	if p := w.ledger.RulePanic(); p != nil {
 		got = w.names[p.Block.Hash] + " " + p.Rule
 	}
 	if got != want {
@@ -54,7 +53,7 @@ func (w *buggyWorld) requireFault(want string) {
 func (w *buggyWorld) fetchBranch(proved string, names ...string) {
 	w.t.Helper()
 	_, err := w.fetch(names...)
-	panicked, ok := errors.AsType[*wiring.RulePanicError](err)
+	panicked, ok := errors.AsType[*chain.RulePanicError](err)
 	if !ok {
 		w.t.Fatalf("want a panic, got %v", err)
 	}
@@ -106,10 +105,10 @@ func TestOnlyAPanicAtAnOtherwiseValidBlockIsAFault(t *testing.T) {
 		want                 error
 		fault                string
 	}{
-		"a header":                          {"p", "a", "", 0, wiring.ErrRulePanicked, "p CheckHeader"},
-		"a transaction":                     {"b", "a", "good panic panic", 0, wiring.ErrRulePanicked, "b CheckTransaction"},
-		"a header and a transaction":        {"p", "a", "panic good", 1, wiring.ErrRulePanicked, "p CheckHeader"},
-		"a rival of the tip":                {"p", "g", "", 0, wiring.ErrRulePanicked, ""},
+		"a header":                          {"p", "a", "", 0, chain.ErrRulePanicked, "p CheckHeader"},
+		"a transaction":                     {"b", "a", "good panic panic", 0, chain.ErrRulePanicked, "b CheckTransaction"},
+		"a header and a transaction":        {"p", "a", "panic good", 1, chain.ErrRulePanicked, "p CheckHeader"},
+		"a rival of the tip":                {"p", "g", "", 0, chain.ErrRulePanicked, ""},
 		"a refusal":                         {"b", "a", "bad", 0, chain.ErrInvalid, ""},
 		"a refusal after a header's panic":  {"p", "a", "bad", 0, chain.ErrInvalid, ""},
 		"a refusal after another panic":     {"b", "a", "panic bad", 0, chain.ErrInvalid, ""},
@@ -148,7 +147,7 @@ func TestPanicAtABlockThatCannotBeAddedYetIsNoFault(t *testing.T) {
 	if err := w.ledger.CheckBlock(fromPeer, w.fresh("a")); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.gossip("p"); !errors.Is(err, wiring.ErrRulePanicked) {
+	if err := w.gossip("p"); !errors.Is(err, chain.ErrRulePanicked) {
 		t.Errorf("before its parent is stored: want a panic, got %v", err)
 	}
 	w.requireFault("")

@@ -13,13 +13,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // wantBrokenRule compares what Open has found with the height of a block and the lowest checked height.
 func (w *world) wantBrokenRule(height, checkedFrom uint64) {
 	w.t.Helper()
-	found := wiring.Of(w.ledger).BrokenRule
+	found := w.ledger.BrokenRule()
 	if found == nil || found.Block.Height != height || found.CheckedFrom != checkedFrom || !errors.Is(found.Reason, chain.ErrInvalid) {
 		w.t.Errorf("want block %d of those from %d on, got %+v", height, checkedFrom, found)
 	}
@@ -30,7 +29,7 @@ func (w *world) reopenWithHeaderRule(check func(chain.Header) error) *bytes.Buff
 	w.t.Helper()
 	log := &bytes.Buffer{}
 	cfg := ledger.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
-	wiring.Of(&cfg).CheckHeader = check
+	cfg.CheckHeader = check
 	var err error
 	if w.ledger, err = ledger.Open(w.store, w.rules, cfg); err != nil {
 		w.t.Fatal(err)
@@ -51,7 +50,7 @@ func TestOpenFindsTheLowestStoredBlockThatBreaksARule(t *testing.T) {
 	w.wantBrokenRule(1, 1)
 
 	log := w.reopenWithHeaderRule(func(chain.Header) error { panic("a bug of the program") })
-	if found := wiring.Of(w.ledger).BrokenRule; found != nil || strings.Count(log.String(), "\n") != 1 {
+	if found := w.ledger.BrokenRule(); found != nil || strings.Count(log.String(), "\n") != 1 {
 		t.Errorf("want no block and one line in the log after panics, got %+v and %s", found, log)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // newWorldWithRule is newWorld for a program that has its own rule for transactions.
@@ -24,7 +23,7 @@ func newWorldWithRule(t *testing.T, check func(tx chain.Transaction, height uint
 func (w *world) reopenWithRule(check func(tx chain.Transaction, height uint64) error) {
 	w.t.Helper()
 	cfg := ledger.Config{Now: func() time.Time { return w.now }, Logger: slog.New(slog.DiscardHandler)}
-	wiring.Of(&cfg).CheckTransaction = check
+	cfg.CheckTransaction = check
 	var err error
 	if w.ledger, err = ledger.Open(w.store, w.rules, cfg); err != nil {
 		w.t.Fatal(err)
@@ -129,7 +128,7 @@ func TestOnlyARefusalByAnOwnRuleMarksABlockInvalid(t *testing.T) {
 		first, then error
 	}{
 		"a refusal": {func() error { return errors.New("no payments") }, chain.ErrInvalid, chain.ErrInvalid},
-		"a panic":   {func() error { panic("a bug of the program") }, wiring.ErrRulePanicked, nil},
+		"a panic":   {func() error { panic("a bug of the program") }, chain.ErrRulePanicked, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			call := row.firstCall

@@ -4,34 +4,16 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // This file has the path of a client's transaction, on which the node's own sync runs beside the work of the validators.
-
-// submitWires is what Transactions offers only to the other parts of a node.
-type submitWires struct {
-	p *Transactions
-
-	// NeedsWholeBatch is set if the program has a rule for transactions. A client's batch must then not be split,
-	// because a refusal by that rule also decides about the sender's later transactions.
-	NeedsWholeBatch bool
-}
-
-type submitWired = wiring.Wires[submitWires]
-
-// TakeUnblocked is like UnblockedTransactions, but returns those of reverted blocks separately.
-func (w *submitWires) TakeUnblocked() (reverted, others []*chain.Transaction) {
-	return w.p.takeUnblocked()
-}
 
 // ownPairWait is how long a lone transaction waits for this node to begin storing a pair.
 const ownPairWait = 5 * time.Millisecond
 
 // Submit is AddTransactions for the API, and returns an error or nil for each transaction. It passes those that
 // are ready to publish before it waits for the disk. producer is the address of this node's blocks, or "".
-func (w *submitWires) Submit(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error {
-	p := w.p
+func (p *Transactions) Submit(producer chain.Address, publish func(*chain.Transaction), txs []*chain.Transaction) []error {
 	a := p.add(chain.Source{Origin: chain.FromAPI}, txs)
 	for i, added := range a.results {
 		if added.Ready {
@@ -81,3 +63,7 @@ func (p *Transactions) awaitIncluded(id chain.Hash) bool {
 		}
 	}
 }
+
+// NeedsWholeBatch reports whether the program has a rule for transactions. A client's batch must then not be split,
+// because a refusal by that rule also decides about the sender's later transactions.
+func (p *Transactions) NeedsWholeBatch() bool { return p.ledger.own.CheckTransaction != nil }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // cutPower starts the ledger again with what its disk has synced.
@@ -32,7 +31,7 @@ func TestTransactionIsPublishedBeforeItsSyncAndAnsweredAfterIt(t *testing.T) {
 				disk = disk.CrashClone(vfs.CrashCloneCfg{})
 			}
 		}
-		errs := wiring.Of(w.ledger.Transactions()).Submit("", publish, []*chain.Transaction{ready, waiting})
+		errs := w.ledger.Transactions().Submit("", publish, []*chain.Transaction{ready, waiting})
 		if err := errors.Join(errs...); err != nil || len(published) != 1 || published[0] != ready {
 			t.Fatalf("want only the first published, got %v, %v", published, err)
 		}
@@ -70,7 +69,7 @@ func TestOwnPairTakesThePlaceOfTheRow(t *testing.T) {
 			w := newResting(t, disk)
 			tx, answer := w.pay("alice", "bob", 0, 1), make(chan []error, 1)
 			go func() {
-				answer <- wiring.Of(w.ledger.Transactions()).Submit(addressOf(w.rules, "ann"), func(*chain.Transaction) {}, []*chain.Transaction{tx})
+				answer <- w.ledger.Transactions().Submit(addressOf(w.rules, "ann"), func(*chain.Transaction) {}, []*chain.Transaction{tx})
 			}()
 			w.requireRows("before the pair")
 			if len(answer) > 0 {
@@ -99,7 +98,7 @@ func TestOnlyALoneTransactionAtTheOwnerWaitsForAPairThatDoesNotCome(t *testing.T
 			w := newResting(t, disk)
 			txs, began := w.records("alice", 0, 3, 0), time.Now()
 			for i := range txs {
-				if err := wiring.Of(w.ledger.Transactions()).Submit(addressOf(w.rules, producer), func(*chain.Transaction) {}, txs[i:i+1])[0]; err != nil {
+				if err := w.ledger.Transactions().Submit(addressOf(w.rules, producer), func(*chain.Transaction) {}, txs[i:i+1])[0]; err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -70,11 +70,7 @@ func (l *Ledger) DraftAt(miner chain.Address, note string, now time.Time) (*chai
 
 // ExternalTemplate is Template for a miner outside the node, on a chain with proof of work. It does not
 // change when the templates of the node's own miner become stale.
-func (w *ledgerWires) ExternalTemplate(miner chain.Address, note string) (*chain.Block, error) {
-	return w.l.externalTemplate(miner, note)
-}
-
-func (l *Ledger) externalTemplate(miner chain.Address, note string) (*chain.Block, error) {
+func (l *Ledger) ExternalTemplate(miner chain.Address, note string) (*chain.Block, error) {
 	b, _, err := l.template(miner, note, l.now(), externalTemplate)
 	return b, err
 }

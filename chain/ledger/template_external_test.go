@@ -11,13 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // externalTemplate returns the template of a miner outside the node.
 func (w *world) externalTemplate() *chain.Block {
 	w.t.Helper()
-	b, err := wiring.Of(w.ledger).ExternalTemplate(addressOf(w.rules, "pupil"), "")
+	b, err := w.ledger.ExternalTemplate(addressOf(w.rules, "pupil"), "")
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -57,7 +56,7 @@ func TestEmptyExternalTemplateDoesNotInterruptTheOwnMiner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	external, err := wiring.Of(w.ledger).ExternalTemplate(carol, "")
+	external, err := w.ledger.ExternalTemplate(carol, "")
 	if err != nil || own.TxCount != 1 || external.TxCount != 0 {
 		t.Fatalf("want the payment only in the own template, got %v and %v, %v", own, external, err)
 	}
@@ -72,7 +71,7 @@ func TestEmptyExternalTemplateDoesNotInterruptTheOwnMiner(t *testing.T) {
 func TestExternalTemplateForAFullAccountNamesNoFlagOfTheNode(t *testing.T) {
 	w, carol, payment := newWorldWithRichMiner(t)
 	w.extend(payment)
-	_, err := wiring.Of(w.ledger).ExternalTemplate(carol, "")
+	_, err := w.ledger.ExternalTemplate(carol, "")
 	if !errors.Is(err, chain.ErrInvalidState) || strings.Contains(err.Error(), "--") {
 		t.Errorf("want an invalid state without a flag, got %v", err)
 	}

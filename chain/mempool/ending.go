@@ -5,17 +5,10 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
-// wires has the methods of a Pool that only the other parts of a node call.
-type wires struct{ p *Pool }
-
-type wired = wiring.Wires[wires]
-
 // DropAll removes all transactions, also from the backlog, because no block will follow. It returns their ids.
-func (w *wires) DropAll() []chain.Hash {
-	p := w.p
+func (p *Pool) DropAll() []chain.Hash {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	why := Removal{Reason: RemovedExpired}

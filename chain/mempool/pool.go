@@ -28,7 +28,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Config limits what a pool keeps. A field that is zero has its default.
@@ -65,8 +64,6 @@ func (c *Config) maxZeroFee() uint64 {
 
 // Pool holds the transactions that wait for a block. It is safe for concurrent use.
 type Pool struct {
-	wired
-
 	mu      sync.RWMutex // guards all fields
 	cfg     Config
 	senders map[chain.Address]*sender
@@ -126,7 +123,6 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
-	wiring.Of(&p.wired).p = p
 	return p
 }
 

@@ -172,8 +172,7 @@ func (t *template) add(entries []*entry, paid, priority bool) (all bool, err err
 
 // DropInvalid removes a transaction that Select has returned, and that its caller will not put into a block. It returns
 // all that were removed, as Expire does.
-func (w *wires) DropInvalid(id chain.Hash, why error, now time.Time) []*chain.Transaction {
-	p := w.p
+func (p *Pool) DropInvalid(id chain.Hash, why error, now time.Time) []*chain.Transaction {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e := p.ids[id]

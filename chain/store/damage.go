@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Damage returns the first damage that a read has met, also before the start, or nil. It matches
@@ -18,14 +17,9 @@ func (s *Store) Damage() error { return s.db.Damage() }
 // Mended reports whether Open has repaired the list of tables from its copy.
 func (s *Store) Mended() bool { return s.db.Mended() }
 
-// wires has the methods of a Store that only the other parts of a node call.
-type wires struct{ s *Store }
-
-type wired = wiring.Wires[wires]
-
 // Scrubbed returns when all checksums of the open store were last found right, or zero if they have not been
 // checked yet.
-func (w *wires) Scrubbed() time.Time { return w.s.db.Scrubbed() }
+func (s *Store) Scrubbed() time.Time { return s.db.Scrubbed() }
 
 // Watch reads the whole store now and then, at a low rate. It returns the error of Damage as soon as
 // there is one, or nil when ctx ends. While full reports true, it writes nothing. Close waits for it.

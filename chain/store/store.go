@@ -101,7 +101,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // The errors of a store. Any other error means a disk that cannot be read.
@@ -149,7 +148,6 @@ type Options struct {
 // Store keeps the blocks, accounts and indexes of one chain. Its methods are safe for
 // concurrent use.
 type Store struct {
-	wired
 	rules   *chain.Rules
 	db      *database
 	onStage func(stage string, d time.Duration)
@@ -207,7 +205,6 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	}
 	db.removeRepairs()
 	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
-	wiring.Of(&s.wired).s = s
 	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}
 	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v), s.loadUnverified(lock)); err != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/signer"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Libp2p returns the key as the identity of a host.
@@ -44,7 +43,7 @@ func (h hostKey) Sign(message []byte) ([]byte, error) {
 	return signature[:], nil
 }
 
-var _ wiring.ExternalKey = hostKey{}
+var _ signer.ExternalKey = hostKey{}
 
 // Starting hides failures of the signer from libp2p, until the caller asks for the first of them. From
 // such a failure on, the signer is not asked and all signatures are invalid, so the host has to be closed.

@@ -128,3 +128,6 @@ func Reply(st network.Stream, answer []byte) {
 	}
 	_ = st.Close()
 }
+
+// ErrHungUp means that a peer has closed its connection before the handshake.
+var ErrHungUp = errors.New("it has closed the connection")

@@ -109,3 +109,9 @@ type HandshakeError struct{ Cause error }
 func (e *HandshakeError) Error() string {
 	return "this node's signer has not signed the handshake: " + e.Cause.Error()
 }
+
+// ExternalKey is a host's key in a signer that can fail. libp2p buries such a failure in pages of its internals, or
+// only logs it. So between Starting and its result's call, the key keeps the failure to itself.
+type ExternalKey interface {
+	Starting() (failure func() error)
+}

@@ -8,24 +8,13 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
 // One absent peer fails several checks of a running node. Programs get the result of each check, while people get
 // one line for each cause.
 
-// wires are the settings that only the command makes in a Config.
-type wires struct {
-	ByCause bool // Run reports for people, as byCause describes
-
-	// HasDefaultAPI says that the user has not given Config.API, so it may be the address of another node.
-	HasDefaultAPI bool
-}
-
-type wired = wiring.Wires[wires]
-
-func (c *checker) reportsByCause() bool { return wiring.Of(&c.cfg.wired).ByCause }
+func (c *checker) reportsByCause() bool { return c.cfg.ByCause }
 
 // symptoms are what a node reports when it lacks its peers or too many validators.
 var symptoms = []condition.Cause{

@@ -17,7 +17,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -75,7 +74,7 @@ func findingsFor(t *testing.T, rules *chain.Rules, answers map[string]any, byCau
 	return filter(examine(t, vfs.NewMem(), func(c *Config) {
 		c.API = api.Listener.Addr().String()
 		c.Node.Params = rules.Params
-		wiring.Of(c).ByCause = byCause
+		c.ByCause = byCause
 	}), Result.isFinding)
 }
 
@@ -145,7 +144,7 @@ func TestOnlyProgramsGetAVoteToEndTheLedgerAgain(t *testing.T) {
 	vote := client.Vote{Kind: ballot.KindEnd, Waiting: true, Validator: west, Power: 9}
 	for byCause, want := range map[bool]int{true: 0, false: 1} {
 		c := checker{status: &client.Status{Votes: []client.Vote{vote}}, votesToEnd: []chain.Ballot{{Validator: west, Power: 9}}}
-		wiring.Of(&c.cfg).ByCause = byCause
+		c.cfg.ByCause = byCause
 		if got := c.checkVotes(t.Context()); len(got) != want {
 			t.Errorf("by cause %t: want %d results, got %+v", byCause, want, got)
 		}
@@ -170,7 +169,7 @@ func TestEntriesOfAStoppedNodeShareALineIfTheyShareAFix(t *testing.T) {
 	problemsOf := func(byCause bool) []Result {
 		return filter(examine(t, diskWith{vfs.NewMem(), 1 << 40}, func(c *Config) {
 			c.Node.Bootstrap = []string{"127.0.0.1:1", misspelt, "127.0.0.1:2", "127.0.0.1:3"}
-			wiring.Of(c).ByCause = byCause
+			c.ByCause = byCause
 		}), Result.isProblem)
 	}
 	each, lines := problemsOf(false), problemsOf(true)

@@ -18,7 +18,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -195,7 +194,7 @@ func TestEmbeddedNodeIsAskedAtTheGivenAddress(t *testing.T) {
 		{"something fails at the default address", failing, true, "has no API to ask", true},
 	} {
 		c := &checker{cfg: Config{Node: cfg, API: row.address}, fs: vfs.Default, rules: n.Rules()}
-		wiring.Of(&c.cfg).HasDefaultAPI = row.isDefault
+		c.cfg.HasDefaultAPI = row.isDefault
 		results := c.checkNode(t.Context())
 		if last := results[len(results)-1]; last.OK != row.ok || !strings.Contains(last.Found, row.want) {
 			t.Errorf("%s: want %q, got %+v", row.what, row.want, results)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
@@ -202,7 +201,7 @@ func TestNodeWithoutMDNSGetsANoteOnLinksThatMayMatter(t *testing.T) {
 	} {
 		c := &checker{status: &client.Status{CutOff: row.cutOff}, isLocal: true, machine: machineWith(t, row.interfaces)}
 		c.discovery = &client.Discovery{Missing: []client.MissingPeer{{Address: addressOf[row.missing]}}}
-		wiring.Of(&c.cfg).ByCause = !row.isJSON
+		c.cfg.ByCause = !row.isJSON
 		got := c.checkLinks(t.Context())
 		isNoted := len(got) == 1 && got[0].Note && strings.HasPrefix(got[0].Found, "there is no link on "+row.want)
 		if row.want == "" && len(got) > 0 || row.want != "" && !isNoted {

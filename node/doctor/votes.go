@@ -8,7 +8,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // oldVoteTime is how long a vote may be open before its voter has probably forgotten it.
@@ -24,7 +23,7 @@ func (c *checker) checkVotes(context.Context) (results []Result) {
 		switch {
 		case vote.Waiting:
 			isRepeated := slices.ContainsFunc(c.votesToEnd, func(b chain.Ballot) bool { return isOn(vote, b) })
-			if isRepeated && wiring.Of(&c.cfg).ByCause {
+			if isRepeated && c.cfg.ByCause {
 				continue
 			}
 			results = append(results, ok("%s; %s", vote.Detail, vote.Fix))

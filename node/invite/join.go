@@ -19,7 +19,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/hostoptions"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -138,7 +137,7 @@ func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 		return chain.Params{}, nil, err
 	}
 	defer func() { _ = h.Close() }()
-	p2p.AnswerStatus(h, t.Genesis, peerwiring.ProbeAgent) // relays serve peers of their chain only
+	p2p.AnswerStatus(h, t.Genesis, p2p.ProbeAgent) // relays serve peers of their chain only
 	dialling, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	if err := h.Connect(dialling, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 const (
@@ -116,17 +115,9 @@ func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Doc
 	return Parse(m.list, genesis)
 }
 
-// wires has the methods of a List that only the other parts of a node call.
-type wires struct{ l *List }
-
-type wired = wiring.Wires[wires]
-
-// Offer gives the List the document of a peer that this node does not admit.
-func (w *wires) Offer(next *Document) error { return w.l.offer(next) }
-
-// offer takes the list of a peer that this node does not admit, if it has a higher version and the present
+// Offer takes the list of a peer that this node does not admit, if it has a higher version and the present
 // owner has signed it. The document must come from Ask or Parse, which check its signature.
-func (l *List) offer(next *Document) error {
+func (l *List) Offer(next *Document) error {
 	l.lock()
 	defer l.unlock()
 	if l.doc == nil || next.Version <= l.doc.Version { // adoptNewer takes some of these, but only members may send them

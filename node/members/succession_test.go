@@ -210,7 +210,7 @@ func TestPeerThatIsNotAdmittedCannotRollTheListBack(t *testing.T) {
 	g.must(restored.Add(g.id('n')))
 	_, err := g.node('o').Remove(g.id('x'))
 	g.must(err)
-	g.must(g.node('o').offer(restored.Document()))
+	g.must(g.node('o').Offer(restored.Document()))
 	if g.admits('o', 'x') {
 		t.Fatal("the owner has taken another list of the same version")
 	}
@@ -220,7 +220,7 @@ func TestPeerThatIsNotAdmittedCannotRollTheListBack(t *testing.T) {
 	g.requireOwner("aom", 'a')
 	g.nominate("a", 'o') // who has not signed a new list yet
 	g.connect("am")
-	g.must(g.node('m').offer(old))
+	g.must(g.node('m').Offer(old))
 	if g.admits('m', 'x') {
 		t.Error("a member has taken a list from the first term of its next owner")
 	}

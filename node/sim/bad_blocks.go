@@ -195,6 +195,15 @@ type censor struct {
 	received chan *chain.Transaction
 }
 
+// AddEach implements p2p.Pool.
+func (c censor) AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error) {
+	ready, errs = make([]bool, len(txs)), make([]error, len(txs))
+	for i, tx := range txs {
+		ready[i], errs[i] = c.AddTransaction(src, tx)
+	}
+	return ready, errs
+}
+
 // AddTransaction implements p2p.Pool.
 func (c censor) AddTransaction(src chain.Source, tx *chain.Transaction) (bool, error) {
 	if src.Origin == chain.FromGossip {

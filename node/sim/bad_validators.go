@@ -28,6 +28,12 @@ type liar struct {
 	sets  []chain.Hash        // of all validators that votes have named; guarded by mu
 }
 
+// AddMissedVote implements p2p.Finality.
+func (l *liar) AddMissedVote(from peer.ID, raw []byte) error { return l.AddVote(from, raw) }
+
+// AwaitsTrusted implements p2p.Finality.
+func (*liar) AwaitsTrusted() string { return "" }
+
 // AddVote implements p2p.Finality.
 func (l *liar) AddVote(_ peer.ID, raw []byte) error {
 	heard, err := chain.DecodeVote(raw)

@@ -18,7 +18,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -181,6 +180,8 @@ type claimingPool struct {
 	v *faultyValidator
 }
 
+func (p claimingPool) IsEmpty() bool { return len(p.TransactionIDs(1)) == 0 }
+
 func (p claimingPool) TransactionIDs(limit int) (ids []chain.Hash) {
 	if !p.v.listsIDs.Load() {
 		return p.Pool.TransactionIDs(limit)
@@ -292,10 +293,4 @@ func (s *Sim) misbehave(all ...func(context.Context)) (stop func()) {
 		cancel()
 		running.Wait()
 	}
-}
-
-func (n faultyVoter) FetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor,
-	visit func(block chain.Cursor, parent chain.Hash),
-) error {
-	return wiring.Of(n.Network).FetchHashes(ctx, id, locator, to, visit)
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
@@ -150,14 +149,14 @@ func (l *links) requireLinkTime(limit float64, allowedStalls uint64, begin func(
 	last := len(l.bandwidth) - 1
 	var before uint64
 	if last < len(l.Nodes) {
-		before = wiring.Of(l.Nodes[last].Machine).Received()
+		before = l.Nodes[last].Machine.Received()
 	}
 	began := time.Now()
 	txs, size := begin()
 	slow, needed := l.Nodes[last], linkTime(size, l.bandwidth[last].Down)
 	l.awaitRecords(slow, txs, began.Add(4*needed))
 	took := float64(time.Since(began)) / float64(needed)
-	received := float64(wiring.Of(slow.Machine).Received()-before) / float64(size)
+	received := float64(slow.Machine.Received()-before) / float64(size)
 	l.logf("%.2f times the link's time of %v, and %.2f times the bytes", took, needed.Round(time.Second), received)
 	if took > limit || received > limit {
 		l.t.Errorf("want at most %.1f times", limit)

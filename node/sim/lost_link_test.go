@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -64,7 +63,7 @@ func TestDeadConnectionLeavesItsReplacementAlone(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
 			s := topology{nodes: 2, reaches: func(_, _ int) bool { return true }}.start(t, seed)
-			wiring.Of(s.Nodes[0].Machine).ForgetConnections()
+			s.Nodes[0].Machine.ForgetConnections()
 			time.Sleep(time.Minute)
 			s.Mine(s.Nodes[0], 1000)
 			s.RequireOneTip(time.Second)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
@@ -143,7 +142,7 @@ func (p topology) start(t *testing.T, seed uint64) *Sim {
 
 func (d disturbance) begin(s *Sim, p topology) {
 	machine := s.Nodes[p.disturbed].Machine
-	line := wiring.Of(machine)
+	line := machine
 	line.SetDelay(d.delay)
 	if d.kbits > 0 {
 		machine.SetBandwidth(kbits(d.kbits))

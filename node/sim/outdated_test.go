@@ -83,6 +83,8 @@ func (p *newerPeer) Answer(raw []byte) ([][]byte, error) {
 }
 
 func (*newerPeer) AddVote(peer.ID, []byte) error                          { return nil }
+func (*newerPeer) AddMissedVote(peer.ID, []byte) error                    { return nil }
+func (*newerPeer) AwaitsTrusted() string                                  { return "" }
 func (*newerPeer) CatchUp(context.Context, peer.ID, uint64, chain.Cursor) {}
 
 // lateUpgrade is a validator that produces blocks alone, and whose only peer is a newerPeer.

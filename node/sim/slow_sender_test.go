@@ -15,7 +15,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
@@ -23,7 +22,7 @@ import (
 func (s *Sim) fillDownlink(ctx context.Context, n *Node) {
 	const port = 80
 	server := s.addMachine(DSL50(0))
-	listener := must(wiring.Of(server).Listen(port))
+	listener := must(server.Listen(port))
 	defer listener.Close()
 	receiver := must(n.Machine.Dial(ctx, netip.AddrPortFrom(server.Addr(), port)))
 	sender := must(listener.Accept())

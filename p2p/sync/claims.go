@@ -31,7 +31,7 @@ func (s *Syncer) isContradicted(own chain.Head) bool {
 
 // includesHonest reports whether the validators among some peers have more than a third of the power.
 func (s *Syncer) includesHonest(peers []peer.ID) bool {
-	validators := s.validators()
+	validators := s.ledger.Final().Validators
 	var power uint64
 	for _, id := range peers {
 		power += validators[chain.Address(id.String())]

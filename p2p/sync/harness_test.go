@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -92,7 +92,9 @@ func (l *testLedger) stored() (blocks []*chain.Block) {
 	return blocks
 }
 
-func (l *testLedger) WritesPaused() error { return nil }
+func (l *testLedger) WritesPaused() error    { return nil }
+func (l *testLedger) Final() chain.Final     { return chain.Final{} }
+func (l *testLedger) Required() chain.Cursor { return chain.Cursor{} }
 
 func (l *testLedger) Tip() chain.State {
 	l.mu.Lock()
@@ -232,11 +234,12 @@ type testNetwork struct {
 	peers   []*testPeer
 	changed chan struct{}
 	isSlow  atomic.Bool // the node's link is full, so that a late answer is no error
-	busy    atomic.Pointer[peerwiring.BusyLink]
+	busy    atomic.Pointer[downloads.BusyLink]
 }
 
-func (net *testNetwork) IsSlow(peer.ID) bool            { return net.isSlow.Load() }
-func (net *testNetwork) BusyLink() *peerwiring.BusyLink { return net.busy.Load() }
+func (net *testNetwork) HasEmptyPool(peer.ID) bool     { return false }
+func (net *testNetwork) IsSlow(peer.ID) bool           { return net.isSlow.Load() }
+func (net *testNetwork) BusyLink() *downloads.BusyLink { return net.busy.Load() }
 
 // testNode is a Syncer with its ledger and peers.
 type testNode struct {

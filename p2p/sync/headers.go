@@ -223,7 +223,7 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 
 // waitsForLink reports whether a peer's bytes keep arriving, and no other peer could send them faster.
 func (s *Syncer) waitsForLink(id peer.ID) bool {
-	link := s.busyLink()
+	link := s.net.BusyLink()
 	tip := s.ledger.Tip()
 	ready, _, _ := s.betterPeers(tip.Head())
 	hasOthers := slices.ContainsFunc(ready, func(p Peer) bool { return p.ID != id })
@@ -273,7 +273,7 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 		return errOvertaken
 	}
 	if h.confirmed && h.lacksOnlyFinality(tip.Head()) {
-		s.noteLack(h.peer, s.required(), h.certified)
+		s.noteLack(h.peer, s.ledger.Required(), h.certified)
 		return errOvertaken
 	}
 	if h.confirmed {

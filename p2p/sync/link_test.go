@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -20,7 +20,7 @@ func runOnBothLinks(t *testing.T, test func(n *testNode, rules *chain.Rules, isB
 			run(t, 0, func(n *testNode, rules *chain.Rules) {
 				n.net.isSlow.Store(true)
 				if isBusy {
-					n.net.busy.Store(&peerwiring.BusyLink{BytesPerSecond: 4000, Senders: []peer.ID{"a", "b"}})
+					n.net.busy.Store(&downloads.BusyLink{BytesPerSecond: 4000, Senders: []peer.ID{"a", "b"}})
 				}
 				test(n, rules, isBusy)
 			})

@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 func TestPanicOfARuleIsToldTheWorkThatHeadersHaveProved(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
 		var told atomic.Pointer[chain.Work]
 		n.ledger.mu.Lock()
-		n.ledger.failure = &wiring.RulePanicError{OnProvedWork: func(work chain.Work) { told.Store(&work) }}
+		n.ledger.failure = &chain.RulePanicError{OnProvedWork: func(work chain.Work) { told.Store(&work) }}
 		n.ledger.mu.Unlock()
 		requireTold := func(blocks uint64) {
 			t.Helper()

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // While a quorum has notarized a block, the ledger adopts no chain without it (protocol §12.6). So
@@ -20,17 +19,10 @@ type lack struct {
 	until     time.Time // then they are checked again in any case
 }
 
-func (s *Syncer) required() chain.Cursor {
-	if l, ok := s.ledger.(wiring.RequiringLedger); ok {
-		return l.Required()
-	}
-	return chain.Cursor{}
-}
-
 // displacesRequired reports whether a peer has another header in place of the required block, and
 // no later final block. It remembers such a peer.
 func (s *Syncer) displacesRequired(p Peer, header *chain.Header) bool {
-	required := s.required()
+	required := s.ledger.Required()
 	if header.Height != required.Height || header.Hash == required.Hash {
 		return false
 	}
@@ -56,5 +48,5 @@ func (s *Syncer) stillLacks(p Peer) bool {
 	if !ok || !s.cfg.Now().Before(l.until) {
 		return false
 	}
-	return l.required == s.required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
+	return l.required == s.ledger.Required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
 }

@@ -28,7 +28,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
+	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -58,6 +58,10 @@ type Ledger interface {
 	// Certified returns the block of the newest certificate of the validators, which may be
 	// missing here. It is zero on chains without validators.
 	Certified() chain.Cursor
+	// Final returns the last final block.
+	Final() chain.Final
+	// Required returns a block that the best chain must contain, or zero.
+	Required() chain.Cursor
 
 	Has(hash chain.Hash) (bool, error)
 	AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error)
@@ -96,6 +100,13 @@ type Network interface {
 	// Announce makes this node exchange statuses with all peers, so that they learn of
 	// its new blocks.
 	Announce()
+
+	// BusyLink returns nil unless the node has spent most of the last seconds receiving blocks or headers.
+	BusyLink() *downloads.BusyLink
+	// IsSlow reports whether round trips to a peer wait in the queue of a slow link.
+	IsSlow(id peer.ID) bool
+	// HasEmptyPool reports whether a peer has recently reported an empty pool.
+	HasEmptyPool(id peer.ID) bool
 
 	AskStatus(ctx context.Context, p Peer) (chain.Head, error)
 	AskHeaders(ctx context.Context, p Peer, locator []chain.Hash, take func(line []byte) error) error
@@ -274,14 +285,6 @@ func (s *Syncer) report(ctx context.Context, id peer.ID, err error) error {
 	return nil
 }
 
-// busyLink returns nil unless the node waits for its link, over which blocks or headers keep arriving.
-func (s *Syncer) busyLink() *peerwiring.BusyLink {
-	if net, ok := s.net.(peerwiring.MeasuringNetwork); ok {
-		return net.BusyLink()
-	}
-	return nil
-}
-
 // hasContentPeer reports whether a peer with quick round trips knows no better chain. A download then does not show that
 // this node waits for its link, because a single peer may have mined a block only to send it slowly.
 func (s *Syncer) hasContentPeer(own chain.Head) bool {
@@ -310,7 +313,7 @@ func (s *Syncer) State() State {
 	ready, waiting, _ := s.betterPeers(tip.Head())
 	better := slices.Concat(ready, waiting)
 	waits := len(better) > 0 && !s.isContradicted(tip.Head())
-	isLinkBusy := waits && s.busyLink() != nil && !s.hasContentPeer(tip.Head())
+	isLinkBusy := waits && s.net.BusyLink() != nil && !s.hasContentPeer(tip.Head())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	counting := slices.DeleteFunc(slices.Clone(better), func(p Peer) bool { return !s.claimCounts(p) })

@@ -17,7 +17,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -86,7 +85,7 @@ func newHost(agent string) (host.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: peerwiring.ProbeAgent + " " + agent})
+	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: p2p.ProbeAgent + " " + agent})
 	if err != nil {
 		return nil, err
 	}

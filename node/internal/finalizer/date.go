@@ -6,7 +6,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -55,7 +54,7 @@ func (f *Finalizer) mayBeLast(c chain.Candidate) bool {
 		return false
 	}
 	// A faulty leader can name any stored block, and to find the validators after an old one would undo the whole chain.
-	return !f.executed(c) || wiring.Of(f.ledger.Finality()).WouldEnd(chain.Cursor{Height: c.Height, Hash: c.Block})
+	return !f.executed(c) || f.ledger.Finality().WouldEnd(chain.Cursor{Height: c.Height, Hash: c.Block})
 }
 
 // LateTip returns for people that the tip came too late to become final, or "".

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 // A vote that its author has sent only to others arrives late (protocol §12.7). It no longer
@@ -32,8 +31,6 @@ type pastDecision struct {
 }
 
 func (d pastDecision) isRecent() bool { return time.Since(d.ended) < keepDecisions }
-
-var _ peerwiring.MissedVotes = (*Finalizer)(nil)
 
 // AddMissedVote is AddVote for a vote that its author should have sent to this node. It also returns nil for a new
 // and valid vote of a recent decision, so that the network relays it to the others that have missed it.

@@ -12,7 +12,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/internal/wiring"
 )
 
 // Keys of former validators can sign decisions for another chain. So a node with a trusted block
@@ -40,8 +39,6 @@ func (f *Finalizer) MaySync(id peer.ID) bool {
 	source := f.trust.source.Load()
 	return !f.trust.pending.Load() || source != nil && *source == id
 }
-
-var _ wiring.TrustAwaiter = (*Finalizer)(nil)
 
 // AwaitsTrusted returns why the node does not follow the network yet, or "". It never blocks.
 func (f *Finalizer) AwaitsTrusted() string {

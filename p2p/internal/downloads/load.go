@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 )
 
 const (
@@ -89,7 +88,7 @@ func (l *load) addSender(id peer.ID) {
 
 // BusyLink returns how blocks and headers arrive, if the node has spent most of the last seconds waiting for their
 // bytes, and these keep coming. Otherwise it returns nil.
-func (t *Table) BusyLink() *peerwiring.BusyLink {
+func (t *Table) BusyLink() *BusyLink {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l, now := &t.load, time.Now()
@@ -101,5 +100,15 @@ func (t *Table) BusyLink() *peerwiring.BusyLink {
 	if rate < minBusyRate {
 		return nil
 	}
-	return &peerwiring.BusyLink{BytesPerSecond: rate, Senders: slices.Clone(l.senders)}
+	return &BusyLink{BytesPerSecond: rate, Senders: slices.Clone(l.senders)}
 }
+
+// BusyLink describes a link over which blocks or headers keep arriving, but more slowly than the node could take them.
+type BusyLink struct {
+	BytesPerSecond float64
+	Senders        []peer.ID // the peers that have sent some of them, or were found to be no faster
+}
+
+// IsOwnLimit reports whether several peers together are no faster, which shows that the node's own link is the limit.
+// The link may be nil.
+func (l *BusyLink) IsOwnLimit() bool { return l != nil && len(l.Senders) > 1 }

@@ -24,7 +24,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/wiring/peerwiring"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/bitmap"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/frames"
 )
@@ -59,7 +58,9 @@ type Config struct {
 	Topic     string // of the votes
 	MessageID func(*pb.Message) string
 	AddVote   func(from peer.ID, raw []byte) error // returns why a vote is not relayed
-	Missed    peerwiring.MissedVotes               // or nil
+
+	// AddMissedVote is AddVote, but also returns nil for a new and valid vote of a recent decision.
+	AddMissedVote func(from peer.ID, raw []byte) error
 }
 
 // Filter decides which votes a peer does not need. It is safe for concurrent use.
@@ -175,7 +176,7 @@ func (f *Filter) AddVote(from peer.ID, m *pb.Message) error {
 	missed := !validators.isPeer(author, from) && validators.lists(f.ownList.Load(), author)
 	add := f.cfg.AddVote
 	if missed {
-		add = f.cfg.Missed.AddMissedVote
+		add = f.cfg.AddMissedVote
 	}
 	if err := add(from, m.Data); err != nil {
 		return err
@@ -264,7 +265,7 @@ func (f *Filter) filteringPeers(ids []peer.ID) iter.Seq2[peer.ID, *Peer] {
 // to their mesh. It returns nil if this node makes no list.
 func (f *Filter) heardDirectly(seq uint64) *List {
 	validators := f.validators.Load()
-	if f.cfg.Missed == nil || validators.powers[f.me] == 0 {
+	if validators.powers[f.me] == 0 {
 		return nil
 	}
 	var heard []int

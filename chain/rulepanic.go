@@ -1,13 +1,9 @@
-package wiring
+package chain
 
-import (
-	"errors"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-)
+import "errors"
 
 // ErrRulePanicked is why the ledger could not judge a block or a transaction by the rules of an embedding program. It
-// matches none of the errors of package chain, because no peer is to blame.
+// matches none of the other errors of this package, because no peer is to blame.
 var ErrRulePanicked = errors.New("a rule of this program has panicked")
 
 // RulePanicError is ErrRulePanicked with its details.
@@ -16,7 +12,7 @@ type RulePanicError struct {
 	Value string // of the panic; it is meant for the log, and not for clients
 
 	// OnProvedWork is set by the ledger if it remembers the block at which the rule has panicked.
-	OnProvedWork func(chain.Work)
+	OnProvedWork func(Work)
 }
 
 func (e *RulePanicError) Error() string { return ErrRulePanicked.Error() + ": " + e.Value }
@@ -25,7 +21,7 @@ func (e *RulePanicError) Unwrap() error { return ErrRulePanicked }
 
 // NoteProvedWork tells the ledger how much work headers have proved for the branch of the block. The ledger itself
 // sees nothing of that branch beyond the block.
-func (e *RulePanicError) NoteProvedWork(work chain.Work) {
+func (e *RulePanicError) NoteProvedWork(work Work) {
 	if e.OnProvedWork != nil {
 		e.OnProvedWork(work)
 	}
