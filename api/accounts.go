@@ -12,8 +12,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 type accountInput struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 const submitBlockDescription = `The node validates the block like one from gossip, and then stores and publishes it. It never

@@ -14,8 +14,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // cleanParameters returns a middleware that gives the hashes, addresses, numbers and booleans in a

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 const lookupDescription = `Finds the full hashes and addresses that an abbreviation stands for. The other routes need full values.

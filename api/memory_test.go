@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 func reservationOf(l *memoryLimiter, address byte) *reservation {

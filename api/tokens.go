@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
+	people "github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 

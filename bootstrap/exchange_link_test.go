@@ -15,7 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 
 	"github.com/lp2pnode/lp2pnode/internal/peerlink"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // measuredHost returns a host on a new simulated machine, whose connections measure their round trips.

@@ -10,12 +10,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
-	"github.com/lp2pnode/lp2pnode/node/members"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // missingMemberListFix is the advice for a node that has peers, but still no member list.
@@ -45,8 +44,8 @@ func (a *Admission) openMembers(firstRun bool) error {
 		OnIgnored: a.noteIgnored,
 		Genesis:   genesis, Self: n.key.address, Sign: n.key.Sign, Logger: n.log,
 		Document: doc, State: state, Closed: closed, Restored: firstRun, Validators: a.finalValidators,
-		Save:      func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(memberFile), line) },
-		SaveState: func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(groupFile), line) },
+		Save:      func(line []byte) error { return datadir.Replace(cfg.FS, cfg.path(memberFile), line) },
+		SaveState: func(line []byte) error { return datadir.Replace(cfg.FS, cfg.path(groupFile), line) },
 		Trusts:    func(id peer.ID) bool { return closed && n.connector.Configured(id) },
 	}
 	a.members = members.New(config)
@@ -115,7 +114,7 @@ func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) e
 		err = forgetFormerOwner(fs, dir, rules.Genesis().Hash, group.Owner)
 	}
 	if err == nil && group != nil {
-		err = newfile.Replace(fs, fs.PathJoin(dir, memberFile), group.Line())
+		err = datadir.Replace(fs, fs.PathJoin(dir, memberFile), group.Line())
 	}
 	if err != nil {
 		return err
@@ -134,7 +133,7 @@ func forgetFormerOwner(fs vfs.FS, dir string, genesis chain.Hash, owner chain.Ad
 	if old != nil && old.Owner == owner {
 		return nil
 	}
-	return newfile.Replace(fs, state, members.State{}.Line())
+	return datadir.Replace(fs, state, members.State{}.Line())
 }
 
 // SaveTrust keeps the hash of a final block in a data directory, unless it is zero. Open uses it if
@@ -143,7 +142,7 @@ func SaveTrust(fs vfs.FS, dir string, final chain.Hash) error {
 	if final == (chain.Hash{}) {
 		return nil
 	}
-	return newfile.Replace(fs, fs.PathJoin(dir, trustFile), []byte(final.String()+"\n"))
+	return datadir.Replace(fs, fs.PathJoin(dir, trustFile), []byte(final.String()+"\n"))
 }
 
 // loadTrust sets Trust to the hash that SaveTrust has kept, unless the user has given one.

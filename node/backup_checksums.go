@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // optionsPrefix begins the name of a file that Pebble adds whenever it opens a database for writing.
@@ -39,7 +39,7 @@ func writeManifest(fs vfs.FS, dir string, manifest backupManifest) error {
 	if text, err = json.MarshalIndent(manifest, "", "  "); err != nil {
 		return err
 	}
-	return newfile.Replace(fs, fs.PathJoin(dir, backupFile), append(text, '\n'))
+	return datadir.Replace(fs, fs.PathJoin(dir, backupFile), append(text, '\n'))
 }
 
 // smallFiles returns the paths in a backup that need a checksum. The tables have their own checksums,
@@ -72,7 +72,7 @@ func checksumFiles(fs vfs.FS, dir string, paths []string) (map[string]string, er
 }
 
 func checksumFile(fs vfs.FS, path string, size int64) (string, error) {
-	f, err := newfile.OpenRegular(fs, path)
+	f, err := datadir.OpenRegular(fs, path)
 	if err != nil {
 		return "", err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 const (
@@ -106,7 +106,7 @@ func (t *backupTarget) clear() error {
 	names, err := t.fs.List(t.dir)
 	for _, name := range names {
 		if isWrittenByBackup(name) {
-			err = errors.Join(err, inuse.Retry(func() error { return t.fs.RemoveAll(t.fs.PathJoin(t.dir, name)) }))
+			err = errors.Join(err, safefile.Retry(func() error { return t.fs.RemoveAll(t.fs.PathJoin(t.dir, name)) }))
 		}
 	}
 	return errors.Join(err, lock.Close())
@@ -116,7 +116,7 @@ func (t *backupTarget) clear() error {
 // attempt refuses to clear it, because a genesis file never counts as remains.
 func (t *backupTarget) keep() error {
 	err := t.mark.Close()
-	return errors.Join(err, inuse.Retry(func() error { return t.fs.RemoveAll(t.fs.PathJoin(t.dir, unfinishedName)) }))
+	return errors.Join(err, safefile.Retry(func() error { return t.fs.RemoveAll(t.fs.PathJoin(t.dir, unfinishedName)) }))
 }
 
 // discard removes a backup that has failed.

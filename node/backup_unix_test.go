@@ -12,8 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -28,7 +28,7 @@ func backUpAndRestore(t *testing.T, root string, check func(path string, isDir b
 	_, errBackup := n.Backup(t.Context(), root+"/backup", nil)
 	n.Stop()
 	_, errRestore := node.Restore(t.Context(), vfs.Default, root+"/backup", root+"/restored", nil)
-	err := errors.Join(errBackup, errRestore, newfile.Write(root+"/export", nil, 0o666))
+	err := errors.Join(errBackup, errRestore, safefile.Write(root+"/export", nil, 0o666))
 	err = errors.Join(err, filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
 			check(path, info.IsDir(), info.Sys().(*syscall.Stat_t))

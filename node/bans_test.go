@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -24,7 +24,7 @@ func TestAutomaticBansEndWhereNewerRulesMayHaveCausedThem(t *testing.T) {
 			now := time.Now()
 			return fmt.Sprintf(`{"id":%q,"reason":%q,"since":%q,"until":%q}`, peer, reason, now.Format(time.RFC3339), now.Add(time.Hour).Format(time.RFC3339))
 		}
-		if err := newfile.Replace(cfg.FS, "/data/bans.json", []byte("["+ban(reputation.ReasonBadHeaders)+","+ban(reputation.ReasonManual)+"]")); err != nil {
+		if err := datadir.Replace(cfg.FS, "/data/bans.json", []byte("["+ban(reputation.ReasonBadHeaders)+","+ban(reputation.ReasonManual)+"]")); err != nil {
 			t.Fatal(err)
 		}
 		var got []reputation.Reason

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // worthWaiting is how far ahead final blocks may be for waiting to be quicker than a recovery.

@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/members"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // hasEnded reports whether the validators have ended the ledger. It never blocks.
@@ -44,7 +44,7 @@ func setEndMarker(fs vfs.FS, dir string, last *ending.Block) error {
 	case bytes.Equal(old, last.Marker()):
 		return nil
 	}
-	return newfile.Replace(fs, path, last.Marker())
+	return datadir.Replace(fs, path, last.Marker())
 }
 
 // markRestored writes the marker into a directory whose restored chain has ended, before any node has opened it.

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/test"
 
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -21,7 +21,7 @@ func TestNodeThatReachesNoRememberedPeerWarnsAndStaysReady(t *testing.T) {
 			cfg.FS, cfg.DataDir = vfs.NewMem(), "/"
 			book, want := `{"version":1,"peers":[{"id":"`+test.RandPeerIDFatal(t).String()+`","addresses":["/ip4/192.0.2.1/tcp/1"]}]}`, 0
 			if remembers {
-				if want = 1; newfile.Replace(cfg.FS, "/peers.json", []byte(book)) != nil {
+				if want = 1; datadir.Replace(cfg.FS, "/peers.json", []byte(book)) != nil {
 					t.Fatal("cannot write the peer book")
 				}
 			}

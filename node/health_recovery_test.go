@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -20,7 +20,7 @@ func TestBanForAnUnknownRecoveryIsReportedAtOnce(t *testing.T) {
 	now := time.Now()
 	ban := fmt.Appendf(nil, `[{"id":%q,"reason":%q,"since":%q,"until":%q,"times":1}]`,
 		other, reputation.ReasonUnknownRecovery, now.Format(time.RFC3339), now.Add(time.Hour).Format(time.RFC3339))
-	if err := newfile.Replace(cfg.FS, "/data/bans.json", ban); err != nil {
+	if err := datadir.Replace(cfg.FS, "/data/bans.json", ban); err != nil {
 		t.Fatal(err)
 	}
 	n := nodetest.Start(t, cfg)

@@ -14,7 +14,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -205,7 +204,7 @@ func (c *catchUp) save(n *Node) {
 		err = removeCatchUpNote(n.cfg.FS, n.cfg.dir)
 	default:
 		raw, _ := json.Marshal(note) // a number and a bool
-		err = newfile.Replace(n.cfg.FS, n.cfg.path(catchUpFile), append(raw, '\n'))
+		err = datadir.Replace(n.cfg.FS, n.cfg.path(catchUpFile), append(raw, '\n'))
 	}
 	if err != nil {
 		n.log.Debug("cannot note whether the node is catching up", "error", err)

@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // networkWithHandler returns a network in which a peer has opened a stream for serve, and that peer's machine.

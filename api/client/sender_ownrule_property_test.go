@@ -18,8 +18,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // sharedOutbox has a node with a rule of its own, and the outbox of several commands with one key.

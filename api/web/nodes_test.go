@@ -16,9 +16,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // server is a test server that also ends WebSockets, of which package httptest loses track.

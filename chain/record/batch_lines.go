@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // MaxLineBytes is the longest line of a log whose text a receipt file has. Of a longer line, it has

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 func (c nameChain) verify(v nameVector, with string) record.Verdict {

@@ -21,8 +21,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. An export is
@@ -80,7 +81,7 @@ func newChainExport(c *cli) *cobra.Command {
 
 // export writes the finality first, so that the file of blocks never appears without it.
 func (e *exporter) export(ctx context.Context, api *client.Client, info chainInfo, path string) error {
-	if err := newfile.Check(path); err != nil && path != "-" {
+	if err := safefile.Check(path); err != nil && path != "-" {
 		return err
 	}
 	params, err := api.Genesis(ctx)
@@ -164,12 +165,12 @@ func (e *exporter) writeFinality(blocks string, write func(io.Writer) error) (st
 			_ = os.Remove(path) // WriteFunc reports it if the file stays
 		}
 	}
-	return path, newfile.WriteFunc(path, 0o666, write)
+	return path, safefile.WriteFunc(path, 0o666, write)
 }
 
 // isFinalityFile reports whether an export wrote a file.
 func isFinalityFile(path string) bool {
-	f, err := newfile.OpenRegular(vfs.Default, path)
+	f, err := datadir.OpenRegular(vfs.Default, path)
 	if err != nil {
 		return false
 	}
@@ -196,7 +197,7 @@ func writeBlockFile(path string, stdout io.Writer, export func(io.Writer) error)
 		return write(stdout)
 	}
 	for tries := 1; ; tries++ {
-		if err := newfile.WriteFunc(path, 0o666, write); !errors.Is(err, ledger.ErrExportReorg) || tries == 3 {
+		if err := safefile.WriteFunc(path, 0o666, write); !errors.Is(err, ledger.ErrExportReorg) || tries == 3 {
 			return err
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/apilist"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // maxConfigBytes bounds a configuration file: the decoder uses up to 2.5 kB of memory for

@@ -20,10 +20,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // chainInfo says which chain a command works on.
@@ -211,7 +211,7 @@ func directoryError(err error) error {
 		return fmt.Errorf("%w; name them with --data-dir or --genesis", err)
 	case vfs.IsNoSpaceError(err):
 		return fmt.Errorf("%w: free some space on that disk, or choose another directory with --data-dir", err)
-	case runtime.GOOS == "windows" && (errors.Is(err, writeProtected) || errors.Is(err, fs.ErrPermission) && !inuse.Is(err)),
+	case runtime.GOOS == "windows" && (errors.Is(err, writeProtected) || errors.Is(err, fs.ErrPermission) && !safefile.InUse(err)),
 		errors.As(err, new(*fs.PathError)) &&
 			(errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
 		return fmt.Errorf("%w: check that this user may write there, or choose another directory with --data-dir", err)

@@ -15,11 +15,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 const aboutLookups = `
@@ -55,7 +55,7 @@ root is on the chain. To check those, use lp2pnode verify with their receipt fil
 	receipt := cmd.Flags().String("receipt", "", "Write the receipt of the first record to this new `FILE`.")
 	return c.withLookup(cmd, func(ctx context.Context, l *lookup, file string) error {
 		if cmd.Flags().Changed("receipt") {
-			if err := newfile.Check(*receipt); err != nil {
+			if err := safefile.Check(*receipt); err != nil {
 				return usagef("--receipt: %w", err)
 			}
 			ctx = c.keepTrying(ctx)

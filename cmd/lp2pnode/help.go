@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/docs"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // addHelpCommands adds cobra's own commands, and gives them examples.

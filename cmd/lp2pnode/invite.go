@@ -14,8 +14,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/group/invite"
 	"github.com/lp2pnode/lp2pnode/internal/group/joining"
-	"github.com/lp2pnode/lp2pnode/node/invite"
 )
 
 func newInvite(c *cli) *cobra.Command {

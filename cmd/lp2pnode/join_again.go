@@ -12,10 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/group/invite"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/node/invite"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 const (
@@ -65,7 +65,7 @@ func usedInvitations(dir string) string {
 }
 
 func noteInvitation(dir string, token invite.Token) error {
-	return newfile.Replace(vfs.Default, filepath.Join(dir, joinedFile), []byte(usedInvitations(dir)+invitationHash(token)+"\n"))
+	return datadir.Replace(vfs.Default, filepath.Join(dir, joinedFile), []byte(usedInvitations(dir)+invitationHash(token)+"\n"))
 }
 
 // chainOf returns the genesis hash of a data directory, or zero if it has no chain.

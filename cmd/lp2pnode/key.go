@@ -16,10 +16,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const (
@@ -190,9 +190,9 @@ With --node-key, the command exports the node key in OpenSSH's format, which ssh
 			return err
 		}
 		if *unencrypted {
-			err = newfile.Write(*path, []byte(text), 0o600)
+			err = safefile.Write(*path, []byte(text), 0o600)
 		} else {
-			err = newfile.WriteEncrypted(*path, []byte(text))
+			err = safefile.WriteEncrypted(*path, []byte(text))
 		}
 		if err != nil {
 			return fmt.Errorf("export key %s: %w", entry.Name, err)

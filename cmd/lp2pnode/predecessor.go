@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // kindFiles is the type of a setting that names several files.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 func newReceipt(c *cli) *cobra.Command {
@@ -109,7 +109,7 @@ func (w *waiter) receipt(ctx context.Context) (*chain.Receipt, error) {
 
 // writeReceipt waits for the receipt, and writes it to a new file.
 func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, error) {
-	if err := newfile.Check(path); err != nil {
+	if err := safefile.Check(path); err != nil {
 		return nil, err
 	}
 	r, err := w.receipt(ctx)
@@ -118,7 +118,7 @@ func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, e
 	}
 	f := describeReceipt(ctx, w.node, path, r)
 	f.chosen = w.at != ""
-	return f, newfile.Write(path, r.Canonical(), 0o666)
+	return f, safefile.Write(path, r.Canonical(), 0o666)
 }
 
 // describeReceipt returns what to say about a receipt in a file.

@@ -12,7 +12,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const aboutItems = `
@@ -32,7 +31,7 @@ func newExtract(c *cli) *cobra.Command {
 		Long:    "Extract a proof for one file of an archive or one line of a log. The proof is a small receipt that\nlp2pnode verify accepts, and it reveals no other item." + aboutItems,
 		Example: "  lp2pnode receipt extract archive.jsonl 2025/report.pdf --out report.json\n  lp2pnode receipt extract app.jsonl 1207",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := newfile.Check(out); out != "" && err != nil {
+			if err := safefile.Check(out); out != "" && err != nil {
 				return usagef("--out: %w", err)
 			}
 			from, err := c.firstVersion(cmd.Context(), args[0], args[1])

@@ -11,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const aboutTrim = `Copy a log's receipt file, leaving out the trailing lines that have no receipt. This is useful when
@@ -36,7 +35,7 @@ func newTrim(c *cli) *cobra.Command {
 			}
 			if to.Receipt == "" {
 				return usagef("--out is missing: pass a new file for the copy")
-			} else if err := newfile.Check(to.Receipt); err != nil {
+			} else if err := safefile.Check(to.Receipt); err != nil {
 				return usagef("--out: %w", err)
 			}
 			if from.Log != "" || to.Log != "" {
@@ -69,9 +68,9 @@ func (c *cli) handOver(ctx context.Context, from, to audit.Pair) error {
 	case copied == filepath.Clean(to.Receipt) || copied == filepath.Clean(links):
 		return usagef("--file-out: %s is needed for the receipts: choose another name", to.Log)
 	}
-	if err := newfile.Check(to.Log); err != nil {
+	if err := safefile.Check(to.Log); err != nil {
 		return usagef("--file-out: %w", err)
-	} else if err := newfile.Check(links); err != nil {
+	} else if err := safefile.Check(links); err != nil {
 		return usagef("--out: the links of the log go beside it, but %w", err)
 	}
 	h, err := audit.HandOver(ctx, from, to)

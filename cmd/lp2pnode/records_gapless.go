@@ -10,8 +10,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // gaplessExport is the JSON of records --gapless.

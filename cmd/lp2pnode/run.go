@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -173,7 +173,7 @@ func (s *service) reportReload(result error) {
 	if result != nil {
 		text = fmt.Appendln(nil, "lp2pnode:", printable(oneLine(result)))
 	}
-	if err := newfile.Replace(vfs.Default, path, text); err != nil {
+	if err := datadir.Replace(vfs.Default, path, text); err != nil {
 		s.log.Warn("cannot tell systemd the result of a reload", "error", err)
 	}
 }

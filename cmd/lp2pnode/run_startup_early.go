@@ -9,9 +9,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const (
@@ -94,5 +94,5 @@ func provideToken(dir string) bool {
 	if datadir.CheckLinks(disk, dir) != nil || datadir.MakeDir(disk, dir) != nil {
 		return false
 	}
-	return newfile.Write(path, []byte(token.Generate()+"\n"), 0o600) == nil // It never replaces the token of a node.
+	return safefile.Write(path, []byte(token.Generate()+"\n"), 0o600) == nil // It never replaces the token of a node.
 }

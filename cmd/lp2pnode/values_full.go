@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // lookups are the only arguments and flags for identifiers that accept an abbreviation. They show

@@ -20,7 +20,7 @@ var updateNames = flag.Bool("update", false, "write testdata/api.txt")
 // the node's parts or are tools. They keep the names that were released, and get no more.
 var forUsers = []string{
 	"api", "api/client", "api/client/archive", "api/client/job", "api/lab", "api/web",
-	"chain", "chain/canonical", "chain/input", "chain/merkle", "chain/record",
+	"chain", "chain/canonical", "internal/input", "chain/merkle", "chain/record",
 	"node", "node/app", "node/keys", "node/nodetest", javaScript,
 }
 

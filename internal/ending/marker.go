@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // MarkerFile names the last block in the data directory of an ended ledger. It is a hint for commands that choose among

@@ -18,7 +18,7 @@ import (
 	libp2p "github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 	"github.com/lp2pnode/lp2pnode/internal/sshagent"
 )

@@ -9,7 +9,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // Releases write these bytes, so another format needs a migration. The chain has no transaction
@@ -32,7 +32,7 @@ func TestStateOfFormatOneOpensWhole(t *testing.T) {
 		check(t, db.Set([]byte(key), []byte(value), pebble.Sync))
 	}
 	check(t, db.Close())
-	check(t, newfile.Replace(disk, "/app/app.json", []byte(`{"format":1,"genesis":"`+genesis.String()+`","name":"test"}`+"\n")))
+	check(t, datadir.Replace(disk, "/app/app.json", []byte(`{"format":1,"genesis":"`+genesis.String()+`","name":"test"}`+"\n")))
 
 	a := w.start(disk, count)
 	a.want(1, "a=5")

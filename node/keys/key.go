@@ -26,7 +26,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // ReadPassphrase reads a passphrase from a private file or a pipe. It is the one line that is not

@@ -15,8 +15,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 const (
@@ -107,12 +107,12 @@ func (s *Store) write(name string, f keyFile) (Entry, error) {
 		return Entry{}, err
 	}
 	if err = os.MkdirAll(s.dir, 0o700); err == nil {
-		err = newfile.SyncDir(filepath.Dir(s.dir))
+		err = safefile.SyncDir(filepath.Dir(s.dir))
 	}
 	if err != nil {
 		return Entry{}, fmt.Errorf("create the directory of keys: %w", err)
 	}
-	if err := newfile.Write(s.path(name), append(text, '\n'), 0o600); errors.Is(err, newfile.ErrExists) {
+	if err := safefile.Write(s.path(name), append(text, '\n'), 0o600); errors.Is(err, safefile.ErrExists) {
 		return Entry{}, fmt.Errorf("another process has just stored key %s: %w", name, ErrExists)
 	} else if err != nil {
 		return Entry{}, fmt.Errorf("write key %s: %w", name, err)

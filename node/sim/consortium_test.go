@@ -13,9 +13,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // consortium describes a ledger with slots of 200 ms, and the faults under which it has to issue receipts.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // TestDistantFollowerKeepsUpAfterARestart gives a follower a round trip that is longer than a slot, so that a new

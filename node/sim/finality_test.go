@@ -10,7 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // finalWait returns how long the blocks of all nodes took until they were final, at a

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // On these links, the second half of a pair arrives several milliseconds after the first.

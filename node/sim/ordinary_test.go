@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // TestOrdinaryNetworks lets each shape of a network meet each disturbance, and compares what users notice with the

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // requireNotBehind asks all followers at the same moment, again and again.

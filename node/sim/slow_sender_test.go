@@ -15,7 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 // fillDownlink lets another program download at a node's machine until ctx ends.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
 var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 15 GB")

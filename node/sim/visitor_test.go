@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // The miners are those of docker-compose.yml, scaled down so that their proofs stay cheap.

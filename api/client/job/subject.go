@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // Subject returns the subject that a typed name means to [Record] and [Withdraw]. If the name is the

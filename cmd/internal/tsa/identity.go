@@ -19,7 +19,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )

@@ -8,8 +8,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/internal/group/invite"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
-	"github.com/lp2pnode/lp2pnode/node/invite"
 )
 
 const maxAddressText = 255

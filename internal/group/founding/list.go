@@ -12,8 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
-	"github.com/lp2pnode/lp2pnode/node/members"
 )
 
 // The settings of each founded chain. They are part of the protocol, since everybody derives the genesis.

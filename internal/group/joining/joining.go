@@ -12,9 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
-	"github.com/lp2pnode/lp2pnode/internal/hostoptions"
+	"github.com/lp2pnode/lp2pnode/internal/group/invite"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/invite"
 )
 
 // AskError means that the inviter has not admitted the node. All other errors of Accept concern the data directory.
@@ -37,7 +36,7 @@ func Accept(ctx context.Context, cfg node.Config, token invite.Token, known chai
 	if known != (chain.Hash{}) { // The node can start without an answer, and its invitation may have ended long ago.
 		ask = invite.JoinOnce
 	}
-	params, group, err := ask(hostoptions.With(ctx, cfg.Libp2p), token, address, cfg.Agent)
+	params, group, err := ask(ctx, token, address, cfg.Agent, cfg.Libp2p...)
 	if err != nil {
 		return params, AskError{err}
 	}

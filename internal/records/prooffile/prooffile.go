@@ -13,7 +13,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // MaxBytes limits the text of a proof.

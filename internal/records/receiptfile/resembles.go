@@ -5,7 +5,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 

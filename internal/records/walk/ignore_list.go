@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // ignoreList is a list of patterns whose effect is checked.

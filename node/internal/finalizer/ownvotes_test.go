@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // askedBy gives the node a complete answer of a peer, with these votes.
@@ -30,7 +30,7 @@ func TestValidatorWithoutARecordAsksAllValidators(t *testing.T) {
 			return errors.Join(n.disk.Remove(path), n.finalizer.cfg.Store.MarkCopy())
 		},
 		"removed after a power cut": func(n *validatorNode) error { return n.disk.Remove(path) },
-		"damaged":                   func(n *validatorNode) error { return newfile.Replace(n.disk, path, []byte("{\x00\x00}\n")) },
+		"damaged":                   func(n *validatorNode) error { return datadir.Replace(n.disk, path, []byte("{\x00\x00}\n")) },
 		"of another key":            func(n *validatorNode) error { return NoteNewKey(n.disk, "/data", n.addressOf(n.carol)) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // VoteFileName is the name of the VoteFile in a data directory. It stands beside the key and not in
@@ -62,7 +62,7 @@ func (v *VoteFile) path() string { return v.FS.PathJoin(v.Dir, VoteFileName) }
 
 // Load implements VoteStorage.
 func (v *VoteFile) Load() (*Record, error) {
-	f, err := newfile.OpenRegular(v.FS, v.path())
+	f, err := datadir.OpenRegular(v.FS, v.path())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -118,7 +118,7 @@ func (v *VoteFile) Save(r Record) error {
 		err = v.write(append(appendSum(line), '\n'))
 	}
 	switch {
-	case inuse.Is(err):
+	case safefile.InUse(err):
 		return fmt.Errorf("save votes: %w", err)
 	case err != nil:
 		return fmt.Errorf("%w: save votes: %w", store.ErrFailed, err)
@@ -130,8 +130,8 @@ func (v *VoteFile) write(line []byte) error {
 	if v.size > 0 && v.size <= v.postponed+rewriteBytes {
 		return v.append(line)
 	}
-	err := newfile.Replace(v.FS, v.path(), line)
-	if inuse.Is(err) && v.size > 0 && v.size < maxVoteFileBytes/2 {
+	err := datadir.Replace(v.FS, v.path(), line)
+	if safefile.InUse(err) && v.size > 0 && v.size < maxVoteFileBytes/2 {
 		v.postponed = v.size // many readers allow writing, but not replacing
 		return v.append(line)
 	}
@@ -147,7 +147,7 @@ func (v *VoteFile) write(line []byte) error {
 
 func (v *VoteFile) append(line []byte) error {
 	var f vfs.File
-	err := inuse.Retry(func() (err error) {
+	err := safefile.Retry(func() (err error) {
 		f, err = v.FS.OpenReadWrite(v.path(), vfs.WriteCategoryUnspecified)
 		return err
 	})

@@ -3,7 +3,7 @@ package health
 import (
 	"fmt"
 
-	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 

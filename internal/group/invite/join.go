@@ -11,15 +11,15 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/internal/hostoptions"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
-	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -113,10 +113,10 @@ func (e connectionError) Unwrap() error { return e.error }
 //
 // It tries again for up to a minute if the connection fails. All nodes with one invitation connect
 // with the same key, and the inviter accepts only eight connections of a key at a time.
-func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
+func Join(ctx context.Context, t Token, joiner chain.Address, agent string, options ...libp2p.Option) (chain.Params, *members.Document, error) {
 	began := time.Now()
 	for attempt := 1; ; attempt++ {
-		params, group, err := JoinOnce(ctx, t, joiner, agent)
+		params, group, err := JoinOnce(ctx, t, joiner, agent, options...)
 		if !errors.As(err, new(connectionError)) || attempt == maxAttempts || time.Since(began) > retryFor {
 			return params, group, err
 		}
@@ -129,9 +129,9 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 }
 
 // JoinOnce is Join with a single attempt, for an invitation that may have ended long ago.
-func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
+func JoinOnce(ctx context.Context, t Token, joiner chain.Address, agent string, options ...libp2p.Option) (chain.Params, *members.Document, error) {
 	key, _ := t.key()
-	options := hostoptions.Of(ctx) // A simulated network has no relays.
+	// Only a simulated network needs options, and it has no relays.
 	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Reach: options == nil, Options: options})
 	if err != nil {
 		return chain.Params{}, nil, err

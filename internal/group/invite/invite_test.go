@@ -19,7 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/node/members"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
 )
 
 func params() chain.Params {
