@@ -38,7 +38,7 @@ func TestReleaseInstalls(t *testing.T) {
 	out := buildRelease(t, "..", "linux/amd64")
 	t.Run("archive", func(t *testing.T) { installArchive(t, out) })
 	t.Run("links", func(t *testing.T) { followLinks(t, only(t, out, "*.tar.gz")) })
-	releases.Each(t, "43feaf4", func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		older := buildOlder(t, release)
 		t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", older) })
 		t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", older) })

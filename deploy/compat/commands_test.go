@@ -18,7 +18,7 @@ var (
 
 	// sometimes matches the fields that a command prints or not, depending on the moment or the
 	// build. The OpenAPI document or an exported Go type has all of them but those of version.
-	sometimes = regexp.MustCompile(`^(peers \$\[\]\.(latency_ms|mesh|pause|(events|deeds)\[)|doctor \$\[\]\.fix|status \$\.(mining_|notes|problems|sync_|store\.(days_left|organisations))|validator list \$\.validators\[\]\.missing|version \$\.(commit|changed|date))`)
+	sometimes = regexp.MustCompile(`^(peers \$\[\]\.(latency_ms|mesh|pause|events\[)|doctor \$\[\]\.fix|status \$\.(mining_|notes|problems|sync_|store\.(days_left|organisations))|validator list \$\.validators\[\]\.missing|version \$\.(commit|changed|date))`)
 )
 
 // listCommands notes the flags of a command and of all below it, as the help shows them.
@@ -97,7 +97,7 @@ func (p *program) noteOutput(command, out string) {
 
 // watch notes the fields of the events up to the first block.
 func (n *process) watch() {
-	cmd := n.command("watch --json --from 1 --api", n.url)
+	cmd := n.command("watch --json --from-height 1 --api", n.url)
 	out, err := cmd.StdoutPipe()
 	check(n.t, err)
 	check(n.t, cmd.Start())
@@ -127,7 +127,7 @@ func (p *program) listSettings(address string) {
 	const multiaddr = "/ip4/127.0.0.1/tcp/9470"
 	examples := map[string]string{ // for settings that are empty by default
 		"bootstrap": multiaddr, "listen": multiaddr, "announce": multiaddr, "genesis": "pow/genesis.json",
-		"miner-address": address, "block-data": "text", "name": "node", "api-hosts": "localhost", "hosts": "localhost",
+		"miner-address": address, "block-data": "text", "name": "node", "hosts": "localhost",
 		"cors-origins": "https://app.example.org",
 	}
 	var keys, env []string

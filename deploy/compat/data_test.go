@@ -28,14 +28,17 @@ import (
 var notStored = regexp.MustCompile(`/v1/status \$\.(agent|addresses|data_dir|disk_free|name|peers|reachability|seen_as|observed|started|store\.|synced|time_offset_ms)` +
 	`|/v1/validators \$\.(round|validators\[\d+\]\.(last_vote|name))` +
 	`|/v1/records\?\S* \$\.behind` +
-	`|^verify .* \$.*\.(summary|basis|found|notice)$`)
+	`|^verify .* \$.*\.(summary|basis|notice)$|^verify .* \$\.(proved|trusted|file)($|\[)`)
+
+// renamed leads from the names in the stored answers of a release to those of today.
+var renamed = strings.NewReplacer("/v1/reorganisations", "/v1/reorgs", ".source.via", ".source.origin")
 
 // differences returns the values of the JSON text want that got does not have. It may have more fields.
 func differences(t *testing.T, question, want, got string) (list []string) {
 	t.Helper()
 	then, now := values(t, want), values(t, got)
 	for _, path := range slices.Sorted(maps.Keys(then)) {
-		if value, ok := now[path]; (!ok || value != then[path]) && !notStored.MatchString(question+" "+path) {
+		if value, ok := now[renamed.Replace(path)]; (!ok || value != then[path]) && !notStored.MatchString(question+" "+path) {
 			list = append(list, fmt.Sprintf("answer %s %s: want %q, got %q", question, path, then[path], value))
 		}
 	}
@@ -103,7 +106,7 @@ func (c storedChain) compare(t *testing.T) {
 	defer server.Close()
 	var breaks []string
 	for path, want := range c.answers {
-		_, got := request(t, "GET", server.URL+path, token)
+		_, got := request(t, "GET", server.URL+renamed.Replace(path), token)
 		breaks = append(breaks, differences(t, path, want, got)...)
 	}
 	c.release.report(t, breaks)

@@ -10,21 +10,29 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/exp/apidiff"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 const module = "github.com/lp2pnode/lp2pnode"
 
+// forUsers are the packages that users' programs call. The others connect the node's parts, and change freely.
+var forUsers = []string{
+	"api", "api/client", "api/client/archive", "api/client/job", "api/lab", "api/web",
+	"chain", "chain/canonical", "chain/input", "chain/merkle", "chain/record",
+	"node", "node/app", "node/keys", "node/nodetest",
+}
+
 func TestGoAPIOfReleasesIsKept(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	// The second release contradicts the first; see docs/earlier-commits.md.
-	eachReleaseSince(t, "43feaf4", func(t *testing.T, r release) {
+	eachReleaseSince(t, releases.Newest(), func(t *testing.T, r release) {
 		if exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run() != nil {
 			t.Skipf("this clone does not have commit %s (run git fetch --unshallow)", r)
 		}
@@ -34,8 +42,7 @@ func TestGoAPIOfReleasesIsKept(t *testing.T) {
 		then, now := loadModule(t, source), loadModule(t, "../..")
 		breaks := jsonNames(then).without(jsonNames(now))
 		for _, change := range apidiff.ModuleChanges(then, now).Changes {
-			// A migration raises the number of the format.
-			if !change.Compatible && !strings.Contains(change.Message, "store.CurrentFormat: value changed") {
+			if !change.Compatible {
 				breaks = append(breaks, "go "+change.Message)
 			}
 		}
@@ -43,19 +50,16 @@ func TestGoAPIOfReleasesIsKept(t *testing.T) {
 	})
 }
 
-// loadModule compiles a source tree, and returns the packages that other modules can import.
+// loadModule compiles a source tree, and returns the packages that are for users.
 func loadModule(t *testing.T, dir string) *apidiff.Module {
-	list := output(t, exec.Command("go", "list", "-C", dir, "-buildvcs=false", "-export", "-json=ImportPath,Name,Export,GoFiles", "./..."))
+	list := output(t, exec.Command("go", "list", "-C", dir, "-buildvcs=false", "-export", "-json=ImportPath,Export", "./..."))
 	compiled := map[string]string{}
 	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	m := &apidiff.Module{Path: module}
 	for dec := json.NewDecoder(strings.NewReader(list)); dec.More(); {
-		var p struct {
-			ImportPath, Name, Export string
-			GoFiles                  []string
-		}
+		var p struct{ ImportPath, Export string }
 		check(t, dec.Decode(&p))
-		if p.Name != "main" && len(p.GoFiles) > 0 && !strings.Contains(p.ImportPath+"/", "/internal/") {
+		if slices.Contains(forUsers, strings.TrimPrefix(p.ImportPath, module+"/")) {
 			compiled[p.ImportPath] = p.Export
 			loaded, err := packages.Import(p.ImportPath)
 			check(t, err)

@@ -4,10 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// TestProgramServesUsersOfReleases uses today's program as each release was used when it was frozen.
+// TestProgramServesUsersOfReleases uses today's program as the newest release was used, and gives it the files of each release.
 func TestProgramServesUsersOfReleases(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
@@ -16,10 +17,13 @@ func TestProgramServesUsersOfReleases(t *testing.T) {
 	if unused := today.unusedOutputs(); len(unused) > 0 {
 		t.Errorf("a release would not freeze the JSON of these commands (use them in scenario_test.go): %s", strings.Join(unused, ", "))
 	}
-	eachRelease(t, func(t *testing.T, r release) {
-		t.Run("interface", func(t *testing.T) { r.report(t, today.breaks(r.frozenFacts(t))) })
-		t.Run("files", func(t *testing.T) { readFiles(t, r, today.path) })
-	})
+	needFrozenData(t)
+	frozen := facts{}
+	for line := range strings.Lines(readFile(t, frozenInterface)) {
+		frozen[strings.TrimSpace(line)] = true
+	}
+	release(releases.Newest()).report(t, today.breaks(frozen))
+	eachRelease(t, func(t *testing.T, r release) { readFiles(t, r, today.path) })
 }
 
 func TestReleaseFreezesTheFlagsThatAShortHelpLeavesOut(t *testing.T) {

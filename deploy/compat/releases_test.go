@@ -1,14 +1,12 @@
-// Package compat_test checks that programs written against a release keep working, and that
-// what a release stored opens whole. Each release has a directory in testdata, named after
-// its commit:
+// Package compat_test checks that programs written against the newest release keep working, and that
+// what any release has stored opens whole. testdata/interface.txt has the commands, flags, settings, routes,
+// JSON fields and metrics of the newest release. Each release has a directory in testdata, named after its commit:
 //
-//	interface.txt   the commands, flags, settings, routes, JSON fields and metrics that it added (+)
-//	                to those of the release before it, or removed (-)
 //	data.zip        files that it wrote, and its answers about them
 //	exceptions.txt  what it cannot have any more, and why; optional
 //
-// `make freeze COMMIT=…` writes the first two, which never change after that, and adds the release
-// to the list in deploy/internal/releases. The file testdata/go.mod keeps these directories out of the
+// `make freeze COMMIT=…` replaces the interface, writes data.zip, which never changes after that, and adds the
+// release to the list in deploy/internal/releases. The file testdata/go.mod keeps these directories out of the
 // module that a user of the library downloads.
 package compat_test
 
@@ -30,7 +28,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 )
 
-const listOfReleases = "../internal/releases/releases.txt"
+const (
+	listOfReleases  = "../internal/releases/releases.txt"
+	frozenInterface = "testdata/interface.txt"
+)
 
 var freeze = flag.String("freeze", "", "add the release of this commit to testdata")
 
@@ -50,7 +51,7 @@ func (f facts) without(other facts) []string {
 type release string
 
 // frozenAs has the releases that offer and store exactly what an earlier one does, and share its directory.
-var frozenAs = map[release]release{"2234fc0": "7b7c336", "792ac13": "cb5bcfc", "c6288a6": "7600553", "3df3bd2": "3b45290", "0899b08": "a33a70e", "c6d7a93": "3e3f113", "89d5114": "3a75b6a"}
+var frozenAs = map[release]release{"1eabb04": "4d82a69"}
 
 func (r release) file(name string) string {
 	return filepath.Join("testdata", string(cmp.Or(frozenAs[r], r)), name)
@@ -129,17 +130,16 @@ func TestFreeze(t *testing.T) {
 	output(t, exec.Command("./build.sh", *freeze, path))
 	output(t, exec.Command("./build.sh", *freeze, registry, "./examples/registry"))
 	r := release(output(t, exec.Command("git", "rev-parse", *freeze+"^{commit}"))[:7])
-	if _, err := os.Stat(r.file("interface.txt")); err == nil {
-		t.Fatalf("%s exists: a release is frozen only once", r.file("interface.txt"))
+	if _, err := os.Stat(r.file("data.zip")); err == nil {
+		t.Fatalf("%s exists: a release is frozen only once", r.file("data.zip"))
 	}
-	before := release(releases.Newest()).frozenFacts(t)
 	p := newProgram(t, path, t.TempDir())
 	p.useEverything(parts{"key": (*program).writeEncryptedKey}) // only here, because encryption is slow
 	newProgram(t, registry, p.dir).useRegistry()
 	archive := p.pack()
 	check(t, os.MkdirAll(r.file(""), 0o755))
 	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
-	check(t, os.WriteFile(r.file("interface.txt"), []byte(p.facts.changesSince(before)), 0o644))
+	check(t, os.WriteFile(frozenInterface, []byte(strings.Join(p.facts.sorted(), "\n")+"\n"), 0o644))
 	check(t, os.WriteFile(listOfReleases, []byte(readFile(t, listOfReleases)+string(r)+"\n"), 0o644))
 }
 

@@ -106,7 +106,7 @@ func (p *program) useProofOfWork() {
 	n, peer := p.start("pow/node", genesis), p.start("scratch/peer", genesis)
 	n.listRoutes()
 	n.listMetrics(true)
-	reverted := n.transact("send", bob, "10 --fee 2 --data tea")
+	reverted := n.transact("send", bob, "10 --fee 2 --text tea")
 	sideBlock := n.value("/v1/status", "$.tip")
 	peer.transact("send", alice, "20")
 	for range 7 { // more blocks than the other node makes for a receipt
@@ -312,7 +312,7 @@ func (n *process) finish(account string, paths ...string) {
 	flags := "--mine=false --genesis " + chain + "/genesis.json"
 	n.stop()
 	n = n.start(n.dataDir, flags)
-	waiting := n.ask("send", stranger, "5 --fee 1 --data waiting")["$.id"]
+	waiting := n.ask("send", stranger, "5 --fee 1 --text waiting")["$.id"]
 	n.ask("tx", waiting)
 	n.ask("pool")
 	n.ask("backup", chain+"/backup")
@@ -332,7 +332,7 @@ func (n *process) finish(account string, paths ...string) {
 		}
 		kept[path] = body
 	}
-	for _, path := range []string{"/v1/reorgs", "/v1/reorgs/1", "/v1/reorganisations", "/v1/reorganisations/1", "/v1/lookup?q=" + account[:20]} {
+	for _, path := range []string{"/v1/reorgs", "/v1/reorgs/1", "/v1/lookup?q=" + account[:20]} {
 		if status, body := n.get(path); status == http.StatusOK {
 			kept[path] = body
 		}
@@ -373,7 +373,7 @@ func (n *process) recordFile() (id string) {
 	if n.facts["flag record --text VALUE"] {
 		return n.transact("record", "report.txt")
 	}
-	return n.transact("record", "--file report.txt")
+	return n.transact("record", "report.txt")
 }
 
 func (n *process) writeFinalReceipt(file string) (id string) {

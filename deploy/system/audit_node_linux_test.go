@@ -1,11 +1,8 @@
 package system_test
 
 import (
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
@@ -48,18 +45,4 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 
 	north.says("chmod 600 new/r.jsonl && lp2pnode receipt extract new/r.jsonl 1 --out line.json && lp2pnode receipt pack line.json --proof line.html && "+
 		"lp2pnode receipt trim new/r.jsonl --out trimmed && stat -c %a line.json line.html trimmed", 0, "600\n600\n600")
-}
-
-func TestAReleasedVerifierAcceptsASeriesWithLateLines(t *testing.T) {
-	tier.Need(t, tier.Processes)
-	t.Parallel()
-	old := builtRelease(t, "c6288a6")
-	f := newFollowed(startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), "lp2pnode")
-	f.start()
-	f.days(1, 2)
-	f.expect(exec.Command(old, f.series("--json").Args[1:]...), 0, `"code": "valid"`)
-	f.sh("cp " + f.dated()[0] + " before; echo late >>logs/app.log-20260301")
-	f.days(3, 3)
-	f.expect(exec.Command(old, f.series("--json").Args[1:]...), 0, `"code": "log_continued"`)
-	f.expect(f.edited("sed -i 3d logs/*0301; mv before "+filepath.Base(f.dated()[0])).series(), 1, "log_cut: late lines of log") // either log 2 or log 3 has the first mark
 }

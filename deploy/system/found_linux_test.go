@@ -210,8 +210,7 @@ func TestKilledFoundingContinues(t *testing.T) {
 	east.until("lp2pnode status", `(?m)^rules +2$`)
 	east.output("echo a report > report.pdf && lp2pnode record report.pdf --receipt report.json")
 	east.output("seq 3 | tee app.log | lp2pnode record --lines --receipt app.jsonl")
-	// Earlier releases have no organisations.
-	releases.Each(t, "868503c", func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		outsider := newParty(t, "outsider", dir, "LP2P_API=off")
 		verify := fmt.Sprintf("%s verify --from east --genesis %s/.local/share/lp2pnode/genesis.json ", releasedProgram(t, release), south.home)
 		outsider.says(verify+"report.json --file report.pdf", 0, "^VALID: report.pdf .*, from east\n")

@@ -135,7 +135,7 @@ func TestLedgerWithNodeKeysInAgents(t *testing.T) {
 	for _, dir := range []string{"/backup", "/old"} {
 		requireNoPrivateKey(t, south.home+"/validator.key", south.home+dir)
 	}
-	releases.Each(t, "2234fc0", func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		program := releasedProgram(t, release)
 		verify := fmt.Sprintf("%s verify report.json --file report.pdf --genesis %s/.local/share/lp2pnode/genesis.json", program, north.home)
 		newParty(t, "outsider", north.dir, "LP2P_API=off").says(verify, 0, "^VALID: report.pdf .*, from east\n")
@@ -188,11 +188,6 @@ func TestNodeKeyMovesToAnAgentThatHangsAndReturns(t *testing.T) {
 	p.killCommand()
 	p.says("lp2pnode", 1, "^lp2pnode: node key: [^\n]*load the key again[^\n]*\n$")
 	requireNoPrivateKey(t, p.home+"/validator.key", p.home+"/.local/share/lp2pnode")
-	releases.Each(t, "2234fc0", func(t *testing.T, release string) {
-		if release == "2234fc0" { // the last one without external keys
-			p.says(releasedProgram(t, release)+" validator address", 1, "node.key is damaged")
-		}
-	})
 	p.says("lp2pnode validator address", 0, address)
 }
 

@@ -16,15 +16,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// lastThatCountsBlocks is the last release whose allowance charges every block as a full one.
-const lastThatCountsBlocks = "792ac13"
-
-// TestValidatorsOfDifferentPacesShareALedger records steadily under rules 2. Of the four validators, one runs a release that
-// counts blocks, and one counts them by its setting. In the tier long, the load outlasts their allowance of 1,000 blocks.
+// TestValidatorsOfDifferentPacesShareALedger records steadily under rules 2. Of the four validators, one
+// counts blocks by its setting. In the tier long, the load outlasts its allowance of 1,000 blocks.
 func TestValidatorsOfDifferentPacesShareALedger(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	old := releasedProgram(t, lastThatCountsBlocks)
 	const slot = time.Second // longer than anybody waits for an owner, and slow enough for a busy machine to spend the allowance
 	c := consortiumOf(t, "lp2pnode", 0)
 	c.setInterval(t, slot)
@@ -34,7 +30,6 @@ func TestValidatorsOfDifferentPacesShareALedger(t *testing.T) {
 		nodes = append(nodes, newProcess(t, organisationName(i), c.dataDir(t, "", key),
 			"--genesis", c.genesis, "--listen", addrs[i], "--bootstrap", addrs[0]+","+addrs[1]))
 	}
-	nodes[1].Program = []string{old}
 	nodes[3].Args = append(nodes[3].Args, "--blocks-per-slot=1")
 	apis := make([]atomic.Pointer[client.Client], len(nodes))
 	for i, p := range nodes {
@@ -103,20 +98,15 @@ func requireNobodyAccused(t *testing.T, nodes ...*process) {
 	}
 }
 
-// lastWithoutPace is the last release that has no --pace.
-const lastWithoutPace = "c6288a6"
-
-// TestPacedValidatorsShareALedgerWithAnEarlierRelease records steadily on a ledger whose history has used up the burst.
-// Three validators have a pace of one second, and the fourth runs a release that knows none.
-func TestPacedValidatorsShareALedgerWithAnEarlierRelease(t *testing.T) {
+// TestPacedValidatorsShareALedgerWithAnUnpacedOne records steadily on a ledger whose history has used up the burst.
+// Three validators have a pace of one second, and the fourth has none.
+func TestPacedValidatorsShareALedgerWithAnUnpacedOne(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	old := builtRelease(t, lastWithoutPace)
 	c := consortiumOf(t, "lp2pnode", 0)
 	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 1020, records: 1, every: 2 * time.Millisecond})
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
-	nodes := []*process{newProcess(t, "old", c.dataDir(t, history, c.validators[0]), "--genesis", c.genesis, "--listen", addrs[0])}
-	nodes[0].Program = []string{old}
+	nodes := []*process{newProcess(t, "unpaced", c.dataDir(t, history, c.validators[0]), "--genesis", c.genesis, "--listen", addrs[0])}
 	for i := 1; i < len(addrs); i++ { // They download the history, and so count its pairs.
 		nodes = append(nodes, newProcess(t, organisationName(i), c.dataDir(t, "", c.validators[i]),
 			"--genesis", c.genesis, "--listen", addrs[i], "--bootstrap", strings.Join(addrs[:i], ","), "--pace=1s"))

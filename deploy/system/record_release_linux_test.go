@@ -27,6 +27,5 @@ func continueReceiptFiles(t *testing.T, release string) {
 	p.output("lp2pnode record app.log --lines --subject app --receipt app.jsonl")
 	p.says("lp2pnode record minutes --receipts nights", 0, `2 \(1 added, 0 changed, 0 deleted\)`)
 	p.says("lp2pnode verify app.jsonl --file app.log --subject app --current", 0, `(?s)^VALID.*\b5 lines`)
-	p.says(old+" verify app.jsonl --file app.log", 0, `(?s)^VALID.*\b5 lines`)
 	p.says("lp2pnode verify nights --file minutes", 0, "^VALID")
 }

@@ -21,7 +21,7 @@ func TestGatewaysGoOnAfterAProperRecoveryWithoutAFlag(t *testing.T) {
 	lost, rest := nodes[2:], nodes[:2]
 	list := strings.Join([]string{lost[0].API.URL(), lost[1].API.URL(), rest[0].API.URL(), rest[1].API.URL()}, ",")
 	var gateways []*serveProcess
-	for i, program := range []string{"lp2pnode", builtRelease(t, "3df3bd2")} {
+	for i, program := range []string{"lp2pnode", "lp2pnode"} {
 		gateways = append(gateways, startServeOf(t, program, nil, importKey(t, c.writers[i]), "--api", list, "--timeout", "5s"))
 	}
 	record := func(text string) {

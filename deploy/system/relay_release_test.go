@@ -12,9 +12,9 @@ import (
 func TestTransactionsAreRelayedToAndFromEachRelease(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	releases.Each(t, releases.Oldest(), func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		program := releasedProgram(t, release)
-		w := newWorkload(t, 0, 1000) // The first release lets only 64 transactions of a sender wait.
+		w := newWorkload(t, 0, 1000)
 		current := start(t, "current", "--genesis", w.genesis, "--mine=false")
 		old := newProcess(t, release, t.TempDir(), "--genesis", w.genesis, "--mine=false", "--bootstrap", current.Addr())
 		old.Program = []string{program}

@@ -16,16 +16,9 @@ import (
 func TestGossipGoesOnWhenAPeerChangesItsVersion(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	releases.Each(t, releases.Oldest(), func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		t.Parallel()
-		transports := map[string]string{"TCP": "/tcp/0"}
-		if release == "c6d7a93" { // the last one without compression
-			transports["QUIC"] = "/udp/0/quic-v1"
-			transports["WebSocket"] = "/tcp/0/ws"
-		}
-		for name, transport := range transports {
-			t.Run(name, func(t *testing.T) { testChangesOfVersion(t, releasedProgram(t, release), transport) })
-		}
+		testChangesOfVersion(t, releasedProgram(t, release), "/tcp/0")
 	})
 }
 

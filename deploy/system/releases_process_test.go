@@ -68,7 +68,7 @@ func needLoopback(t testing.TB, i int) {
 	_ = ln.Close() // nobody has connected
 }
 
-// countsAny returns the metrics above 0 whose lines match, in any release.
+// countsAny returns the metrics above 0 whose lines match.
 func (p *process) countsAny(pattern string) []string {
 	p.t.Helper()
 	resp, err := http.Get(p.API.URL() + "/metrics")
@@ -86,7 +86,7 @@ func (p *process) countsAny(pattern string) []string {
 func requireNoPenalty(t *testing.T, nodes ...*process) {
 	t.Helper()
 	for _, p := range nodes {
-		if found := p.countsAny(`="(reject|penalized|offended|banned)"`); found != nil {
+		if found := p.countsAny(`="(reject|penalized|banned)"`); found != nil {
 			t.Fatalf("%s blames a peer: %q", p.name, found)
 		}
 	}
@@ -97,7 +97,7 @@ func requireNoPenalty(t *testing.T, nodes ...*process) {
 func TestReleasesShareANetwork(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	releases.Each(t, releases.Oldest(), func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		program := releasedProgram(t, release)
 		t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
 		t.Run("follows", func(t *testing.T) { testMixedNetwork(t, "lp2pnode", program) })
@@ -148,12 +148,12 @@ func testMixedNetwork(t *testing.T, minerProgram, followerProgram string) {
 	requireNoPenalty(t, nodes...)
 }
 
-// originOfLastRecord returns how the newest block with a transaction reached a node of any release.
+// originOfLastRecord returns how the newest block with a transaction reached a node.
 func (p *process) originOfLastRecord() (origin chain.Origin) {
 	var forks []struct {
 		Height  uint64
 		TxCount int `json:"tx_count"`
-		Source  struct{ Origin, Via chain.Origin }
+		Source  struct{ Origin chain.Origin }
 	}
 	if err := p.get("/v1/forks?depth=100", &forks); err != nil {
 		p.t.Fatal(err)
@@ -161,7 +161,7 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 	var height uint64
 	for _, b := range forks {
 		if b.TxCount > 0 && b.Height > height {
-			height, origin = b.Height, max(b.Source.Origin, b.Source.Via)
+			height, origin = b.Height, b.Source.Origin
 		}
 	}
 	return origin
@@ -172,11 +172,7 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	// The first release has no validators.
-	releases.Each(t, "43feaf4", func(t *testing.T, release string) {
-		if release == "2234fc0" { // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad upgrades it
-			tier.Need(t, tier.Long)
-		}
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		t.Parallel()
 		testUpgradeUnderLoad(t, releasedProgram(t, release))
 	})

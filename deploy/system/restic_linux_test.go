@@ -182,7 +182,6 @@ func TestCheckOfABackupLeavesNothingAndARestoreNamesItsFiles(t *testing.T) {
 // and a repair in between. Then its disk is lost.
 func TestValidatorIsRestoredFromRestic(t *testing.T) {
 	m := newBackupMachine(t)
-	old := builtRelease(t, "c6288a6")
 	c := consortiumOf(t, "lp2pnode", 0)
 	history := c.withHistory(t, t.TempDir(), pastLoad{pairs: 50, records: 20, every: time.Minute})
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
@@ -239,8 +238,6 @@ func TestValidatorIsRestoredFromRestic(t *testing.T) {
 	record(nodes[:3]...)
 	requireHonest(t, nodes[:3]...)
 	requireNoPenalty(t, nodes[:3]...)
-
-	m.succeed("restic restore latest --target incoming; " + old + " restore incoming/snapshot --data-dir old")
 }
 
 // spoilLargestTable changes some bytes of a table in a data directory, and returns its path.

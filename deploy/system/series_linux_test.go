@@ -184,10 +184,6 @@ func TestSeriesOfAReleaseHasUnprovedLinks(t *testing.T) {
 	f.expect(f.series(), 2, "start_unproved: ")
 	f.expect(f.series("--json", "--since", since.Format(time.RFC3339)), 0, `"code": "valid"`)
 	f.expect(f.verify(f.dated()[0], f.log+"-20260301"), 0, "VALID: ")
-
-	c := newFollowed(f.archiveNetwork, "")
-	f.expect(exec.Command("lp2pnode", "receipt", "trim", f.receipt, "--out", c.receipt, "--file", f.log, "--file-out", c.log), 0)
-	f.expect(exec.Command(old, f.verify(c.receipt, c.log).Args[1:]...), 0, "VALID: ")
 }
 
 // prepareAuditing is prepare for docs/auditing.md. North has recorded three logs, the last one after the

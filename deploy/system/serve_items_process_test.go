@@ -137,7 +137,7 @@ func TestItemsAreProvedDespiteKills(t *testing.T) {
 		}
 	}
 	t.Run("this program", func(t *testing.T) { verifyItems(t, "lp2pnode", c.genesis, sample.items[:byPrograms]) })
-	releases.Each(t, "60d6a7a", func(t *testing.T, release string) {
+	releases.Each(t, releases.Newest(), func(t *testing.T, release string) {
 		verifyItems(t, releasedProgram(t, release), c.genesis, sample.items[:byPrograms])
 	})
 }

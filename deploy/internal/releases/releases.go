@@ -37,39 +37,11 @@ func Need(t *testing.T, commit string) {
 	}
 }
 
-// twins maps a release to the next one, if the two differ only in tests and documents. That happens when
-// one commit is frozen and the commit that freezes it is released. TestTwinsAreTheReleasesWithOneProgram
-// compares this map with the history.
-var twins = map[string]string{
-	"cb5bcfc": "792ac13",
-	"7600553": "c6288a6",
-	"3b45290": "3df3bd2",
-	"a33a70e": "0899b08",
-	"3e3f113": "c6d7a93",
-	"3a75b6a": "89d5114",
-}
-
-// WithoutTwins returns the commits without each release whose later twin is among them, so that a test
-// meets each program once. Neither the oldest nor the newest release has a later twin.
-func WithoutTwins(commits []string) []string {
-	return slices.DeleteFunc(slices.Clone(commits), func(commit string) bool { return slices.Contains(commits, twins[commit]) })
-}
-
-// Each runs a subtest for each program that was released from the release first on, as far as Need allows.
+// Each runs a subtest for each release from first on, as far as Need allows. Only tests of stored data
+// begin before the newest one.
 func Each(t *testing.T, first string, test func(t *testing.T, commit string)) {
 	t.Helper()
-	run(t, WithoutTwins(All()[index(t, first):]), test)
-}
-
-// EachWithTwins is Each for a test that reads the documents of a release, in which twins differ.
-func EachWithTwins(t *testing.T, first string, test func(t *testing.T, commit string)) {
-	t.Helper()
-	run(t, All()[index(t, first):], test)
-}
-
-func run(t *testing.T, commits []string, test func(t *testing.T, commit string)) {
-	t.Helper()
-	for _, commit := range commits {
+	for _, commit := range All()[index(t, first):] {
 		t.Run(commit, func(t *testing.T) {
 			Need(t, commit)
 			test(t, commit)
