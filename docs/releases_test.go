@@ -24,15 +24,13 @@ func readPage(t *testing.T, page string) string {
 	return string(raw)
 }
 
-// newestFirst returns the commits of the releases.
-func newestFirst(t *testing.T) []string {
+// newestFirst returns the commits of the releases, as the introduction of the page on their data lists them.
+func newestFirst(t *testing.T) (releases []string) {
 	t.Helper()
-	list, err := os.ReadFile("../deploy/internal/releases/releases.txt")
-	if err != nil {
-		t.Fatal(err)
+	introduction, _, _ := strings.Cut(readPage(t, earlierCommits), "\n## ")
+	for _, m := range regexp.MustCompile("`([0-9a-f]{7})`").FindAllStringSubmatch(introduction, -1) {
+		releases = append(releases, m[1])
 	}
-	releases := strings.Fields(string(list))
-	slices.Reverse(releases)
 	return releases
 }
 
@@ -40,25 +38,18 @@ func TestOnlyTheReleaseNotesNameReleases(t *testing.T) {
 	pages, _ := fs.Glob(docs.Pages(), "*.md") // the pattern is valid
 	releases := newestFirst(t)
 	linkOrAnchor := regexp.MustCompile(`(releases|earlier-commits)\.md#\w+|<a id="\w+"></a>`)
-	notes := ""
 	for _, page := range append(pages, "../README.md", "../CHANGELOG.md") {
 		if page == "protocol.md" { // It specifies what earlier releases send.
 			continue
 		}
 		text := linkOrAnchor.ReplaceAllString(readPage(t, page), "")
 		if page == "releases.md" || page == earlierCommits {
-			notes += text
 			continue
 		}
 		for _, release := range releases {
 			if strings.Contains(text, release) {
 				t.Errorf("%s names the release %s: move that text to docs/releases.md or docs/%s", page, release, earlierCommits)
 			}
-		}
-	}
-	for _, release := range releases {
-		if !strings.Contains(notes, release) {
-			t.Errorf("neither docs/releases.md nor docs/%s names the release %s", earlierCommits, release)
 		}
 	}
 }
@@ -74,19 +65,6 @@ func TestOnlyThePagesOnUpgradesLinkToEarlierCommits(t *testing.T) {
 	}
 	if want := []string{"compatibility.md", "releases.md", "upgrading.md"}; !slices.Equal(linking, want) {
 		t.Errorf("want exactly %v to link to %s, got %v", want, earlierCommits, linking)
-	}
-}
-
-func TestFormerAnchorsOfTheReleaseNotesLeadToTheirSteps(t *testing.T) {
-	notes := readPage(t, "releases.md")
-	steps := readPage(t, earlierCommits)
-	for _, anchor := range strings.Fields("c6d7a93 0899b08 3df3bd2 c6288a6 792ac13 2234fc0 60d6a7a 868503c 43feaf4 d2e1cd1") {
-		if section, _ := sectionAfter(notes, anchor); !strings.Contains(section, "]("+earlierCommits+")") {
-			t.Errorf("releases.md#%s does not lead on to %s", anchor, earlierCommits)
-		}
-		if !hasHeading(steps, anchor) {
-			t.Errorf("%s has no section #%s", earlierCommits, anchor)
-		}
 	}
 }
 

@@ -12,8 +12,7 @@ import (
 // Index is the topic of the manual's table of contents.
 const Index = "manual"
 
-// topicNames has the topics of the pages whose files are not named after their titles. The name of such a file
-// remains an alias, because earlier releases print it.
+// topicNames has the topics of the pages whose files are not named after their titles.
 var topicNames = map[string]string{
 	"README.md":  Index,
 	"by-hand.md": "custom-genesis",
