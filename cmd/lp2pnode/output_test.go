@@ -80,7 +80,7 @@ func TestSilentValidatorIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // with a fixed clock
 		now := time.Now()
 		add, remove := chain.Ballot{Validator: "E", Power: 1}, chain.Ballot{Validator: "C"}
-		v := &client.Validators{Final: chain.Cursor{Height: 7}, Decision: 8, Validators: []client.Validator{
+		v := &client.Validators{Final: chain.Cursor{Height: 7}, Decision: 8, Rules: 1, Validators: []client.Validator{
 			{Address: "A", Power: 1, Own: true, Connected: true, Name: "north", LastVote: now},
 			{Address: "B", Power: 1, Connected: true, Name: "east", LastVote: now.Add(-time.Minute)},
 			{Address: "C", Power: 1, Name: "south", LastVote: now.Add(-5 * time.Minute), Missing: "it has not voted"},
@@ -97,6 +97,7 @@ C          south  1 of 4  no         5m0s ago   MISSING: it has not voted
 D          -      1 of 4  no         none seen  MISSING: it disconnected, has equivocated
 
 Block 7 is final. Decision 8 is under way.
+Rules 1 are in force.
 Proposal to add E: 2 of 3 needed votes, from north, D; 1 missing.
 Proposal to remove C: 1 of 3 needed votes, from east; 2 missing.
 `
