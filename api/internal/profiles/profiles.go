@@ -20,6 +20,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/google/pprof/profile"
 )
 
 // Register adds the routes below a path that ends with a slash.
@@ -101,7 +103,7 @@ func serveDelta(w http.ResponseWriter, r *http.Request, p *pprof.Profile, debug 
 	err := p.WriteTo(&earlier, 0)
 	sleep(r.Context(), period)
 	err = cmp.Or(err, r.Context().Err(), p.WriteTo(&later, 0))
-	var delta []byte
+	var delta *profile.Profile
 	if err == nil {
 		delta, err = subtract(&later, &earlier, period)
 	}
@@ -110,7 +112,19 @@ func serveDelta(w http.ResponseWriter, r *http.Request, p *pprof.Profile, debug 
 		return
 	}
 	setAttachment(w, p.Name()+"-delta")
-	_, _ = w.Write(delta) // It fails only if the client has left.
+	_ = delta.Write(w) // It fails only if the client has left.
+}
+
+// subtract returns the difference between two profiles that the runtime has written.
+func subtract(later, earlier io.Reader, period time.Duration) (*profile.Profile, error) {
+	after, errAfter := profile.Parse(later)
+	before, errBefore := profile.Parse(earlier)
+	if err := cmp.Or(errAfter, errBefore); err != nil {
+		return nil, err
+	}
+	before.Scale(-1)
+	after.DurationNanos = period.Nanoseconds()
+	return profile.Merge([]*profile.Profile{after, before})
 }
 
 // recording is a profile that the runtime writes between two calls.
