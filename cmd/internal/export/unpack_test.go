@@ -42,8 +42,8 @@ func TestCompressionIsRecognisedByItsFirstBytes(t *testing.T) {
 		"a skippable frame first": {"\x5e\x2a\x4d\x18\x01\x00\x00\x00x" + zstandard, twoLines, ""},
 		"gzip that is cut off":    {gzipped[:len(gzipped)-1], "", "gzip file is cut off"},
 		"zstd that is cut off":    {zstandard[:len(zstandard)-1], "", "zstd file is cut off"},
-		"a window of 64 MiB":      {"\x28\xb5\x2f\xfd\x00\x80\x01\x00\x00", "", "more than 32 MiB"},
-		"xz":                      {"\xfd7zXZ\x00\x00\x04\xe6\xd6", "", "compressed with xz"},
+		"a window of 256 MiB":     {"\x28\xb5\x2f\xfd\x00\x90\x01\x00\x00", "", "in 128 MiB of memory"},
+		"xz that is cut off":      {"\xfd7zXZ\x00\x00\x04\xe6\xd6", "", "xz file is cut off"},
 		"zip":                     {"PK\x03\x04", "", "compressed with zip"},
 	} {
 		text, err := io.ReadAll(Unpack(iotest.OneByteReader(strings.NewReader(row.file)))) // as a pipe may deliver it
