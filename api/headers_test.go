@@ -124,7 +124,7 @@ func TestRefusalOfATransactionIsDeclaredAndExposed(t *testing.T) {
 	n := newConsortium(t)
 	url, _ := serveApp(t, n)
 	revoked := n.add(t, n.sign(writerKey, chain.Transaction{Nonce: 1, Data: "waits behind a gap"}))
-	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(revoked.From, 0)}))
+	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.SystemAddress, Data: chain.RevokeWriterOrder(revoked.From, 0)}))
 	n.mine(t, testAddress)
 	unknown := n.sign(northKey, chain.Transaction{Nonce: 2, Data: "was never submitted"})
 	for tx, want := range map[*chain.Transaction]string{revoked: "yes", unknown: ""} {

@@ -139,14 +139,14 @@ func (h *handlers) validatorsAndCandidates() (addresses []chain.Address, err err
 	for _, v := range finality.Validators {
 		addresses = append(addresses, v.Address)
 	}
-	register, err := chain.ReadRegister(h.node.Ledger().Store().Account)
+	system, err := chain.ReadSystemAccount(h.node.Ledger().Store().Account)
 	if err != nil {
 		return nil, err
 	}
-	for _, ballot := range register.Ballots {
+	for _, ballot := range system.Ballots {
 		addresses = append(addresses, ballot.Validator)
 	}
-	for address := range register.Validators { // One may have been added in a block that is not final yet.
+	for address := range system.Validators { // One may have been added in a block that is not final yet.
 		addresses = append(addresses, address)
 	}
 	return addresses, nil

@@ -24,12 +24,12 @@ func addOrganisationRoutes(r *routes, h *handlers) {
 	add(r, operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
 }
 
-// organisationRegister returns the register at the tip of a chain with organisations.
-func (h *handlers) organisationRegister() (registerView, error) {
+// organisationSystemAccount returns the system account at the tip of a chain with organisations.
+func (h *handlers) organisationSystemAccount() (systemAccountView, error) {
 	if params := h.node.Rules().Params; params.Organisations == nil {
-		return registerView{}, newProblem(http.StatusNotFound, "chain %s has no organisations, so every key may write: lp2pnode genesis new --organisation creates a chain with them", params.ChainID)
+		return systemAccountView{}, newProblem(http.StatusNotFound, "chain %s has no organisations, so every key may write: lp2pnode genesis new --organisation creates a chain with them", params.ChainID)
 	}
-	return h.readRegister(h.node.Ledger().Final())
+	return h.readSystemAccount(h.node.Ledger().Final())
 }
 
 func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[client.Organisations], error) {
@@ -37,22 +37,22 @@ func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[clie
 	if h.node.Rules().Params.Organisations != nil {
 		code, behind = h.node.Behind(ctx)
 	}
-	register, err := h.organisationRegister()
+	system, err := h.organisationSystemAccount()
 	if err != nil {
 		return nil, err
 	}
-	out := organisationsOf(register)
+	out := organisationsOf(system)
 	out.BehindCode, out.Behind = code, behind
 	return ok(out), nil
 }
 
-func organisationsOf(register registerView) client.Organisations {
-	out := client.Organisations{Proposals: []client.OrganisationProposal{}, Decided: register.onOrganisations}
-	for _, name := range slices.Sorted(maps.Keys(register.Organisations)) {
-		out.Organisations = append(out.Organisations, client.Organisation{Name: name, Administrator: register.Organisations[name]})
+func organisationsOf(system systemAccountView) client.Organisations {
+	out := client.Organisations{Proposals: []client.OrganisationProposal{}, Decided: system.onOrganisations}
+	for _, name := range slices.Sorted(maps.Keys(system.Organisations)) {
+		out.Organisations = append(out.Organisations, client.Organisation{Name: name, Administrator: system.Organisations[name]})
 	}
-	for _, voter := range slices.Sorted(maps.Keys(register.OrganisationBallots)) {
-		b := register.OrganisationBallots[voter]
+	for _, voter := range slices.Sorted(maps.Keys(system.OrganisationBallots)) {
+		b := system.OrganisationBallots[voter]
 		if b.Organisation == ballot.PlaceholderName(voter) {
 			continue
 		}
@@ -61,17 +61,17 @@ func organisationsOf(register registerView) client.Organisations {
 	return out
 }
 
-// knownOrganisation returns a name as the register has it, or a problem.
+// knownOrganisation returns a name as the system account has it, or a problem.
 func (h *handlers) knownOrganisation(field, text string) (string, error) {
 	name, err := people.Organisation(text)
 	if err != nil {
 		return "", newProblem(http.StatusUnprocessableEntity, "%s: %v", field, err)
 	}
-	register, err := h.organisationRegister()
+	system, err := h.organisationSystemAccount()
 	if err != nil {
 		return "", err
 	}
-	if _, known := register.Organisations[name]; !known {
+	if _, known := system.Organisations[name]; !known {
 		return "", newProblem(http.StatusNotFound, "there is no organisation %s; lp2pnode organisation list shows them", name)
 	}
 	return name, nil

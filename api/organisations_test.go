@@ -34,7 +34,7 @@ func newConsortium(t *testing.T) *testNode {
 	cfg.Params.Validators, cfg.Params.MaxDataBytes = chain.Validators{validator: 1, testAddress: 1}, 2048
 	cfg.Params.Organisations = map[string]chain.Address{"north": administrator}
 	n := openNode(t, cfg)
-	n.add(t, n.sign(northKey, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(n.request("north", writerKey))}))
+	n.add(t, n.sign(northKey, chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(n.request("north", writerKey))}))
 	n.mine(t, testAddress)
 	return n
 }
@@ -138,8 +138,8 @@ func TestOrganisationsAndTheirKeysAreListed(t *testing.T) {
 	url, c := serve(t, n)
 	_, writer := keyOf(writerKey)
 	proposed := n.request("north", strangerKey)
-	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(writer, 1)}))
-	vote := n.add(t, n.sign(validatorKey, chain.Transaction{To: chain.RegisterAddress, Data: chain.AdministratorOrder(proposed)}))
+	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.SystemAddress, Data: chain.RevokeWriterOrder(writer, 1)}))
+	vote := n.add(t, n.sign(validatorKey, chain.Transaction{To: chain.SystemAddress, Data: chain.AdministratorOrder(proposed)}))
 	n.mine(t, testAddress)
 	all, err := c.Organisations(t.Context())
 	if want := []client.OrganisationProposal{{Voter: vote.From, Organisation: "north", Administrator: proposed.Key}}; err != nil || len(all.Organisations) != 1 || !slices.Equal(all.Proposals, want) {
@@ -185,7 +185,7 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 	url, c := serve(t, n)
 	tx := n.add(t, n.sign(writerKey, chain.Transaction{Data: "minutes"}))
 	n.mine(t, testAddress)
-	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(tx.From, 2)}))
+	n.add(t, n.sign(northKey, chain.Transaction{Nonce: 1, To: chain.SystemAddress, Data: chain.RevokeWriterOrder(tx.From, 2)}))
 	n.mine(t, testAddress)
 	receipt, err := c.Receipt(t.Context(), tx.ID())
 	if err != nil {

@@ -20,7 +20,7 @@ func TestListIsFilteredBySenderTimeAndPrefix(t *testing.T) {
 	cfg.Params.Organisations = map[string]chain.Address{"north": north, "south": south}
 	n := openNode(t, cfg)
 	_, c := serve(t, n)
-	n.add(t, n.sign(northKey, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(n.request("north", writerKey))}))
+	n.add(t, n.sign(northKey, chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(n.request("north", writerKey))}))
 	n.mine(t, testAddress)
 	nonces, times := map[byte]uint64{northKey: 1}, []time.Time{}
 	for i, seed := range []byte{northKey, southKey, writerKey, southKey} {

@@ -31,7 +31,7 @@ func TestSubmissionJustBeforeTheEndIsRefusedAndNotAccepted(t *testing.T) {
 			return answer
 		}
 		key, validator := keyOf(validatorKey)
-		n.add(t, n.sign(validatorKey, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(ending.Address, 1)}))
+		n.add(t, n.sign(validatorKey, chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(ending.Address, 1)}))
 		n.mine(t, testAddress)
 
 		began := time.Now()

@@ -39,7 +39,7 @@ func (h *handlers) template(_ context.Context, in *templateInput) (*output[canon
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	if params := &h.node.Rules().Params; params.ByTurns() {
+	if params := &h.node.Rules().Params; params.HasSchedule() {
 		return nil, newProblem(http.StatusConflict, "chain %q cannot be mined, because its validators take turns to sign the blocks; "+
 			"use a chain with proof of work", params.ChainID)
 	}

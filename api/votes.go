@@ -16,29 +16,29 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
-// registerView is the register at the tip, with the votes that lead to it from a final block.
-type registerView struct {
-	*chain.Register
+// systemAccountView is the system account at the tip, with the votes that lead to it from a final block.
+type systemAccountView struct {
+	*chain.SystemAccount
 	final                         chain.Final
 	onValidators, onOrganisations []client.Vote // decided after final, the earliest first
 }
 
-// readRegister returns the view from a final block. It begins again if a reorg takes a block away under it.
-func (h *handlers) readRegister(final chain.Final) (registerView, error) {
+// readSystemAccount returns the view from a final block. It begins again if a reorg takes a block away under it.
+func (h *handlers) readSystemAccount(final chain.Final) (systemAccountView, error) {
 	const attempts = 3
 	for range attempts {
-		view, err := h.tryReadRegister(final)
+		view, err := h.tryReadSystemAccount(final)
 		if !errors.Is(err, store.ErrNotFound) {
 			return view, err
 		}
 	}
-	return registerView{}, newProblem(http.StatusServiceUnavailable, "the node's chain has changed while it read the votes; try again")
+	return systemAccountView{}, newProblem(http.StatusServiceUnavailable, "the node's chain has changed while it read the votes; try again")
 }
 
-func (h *handlers) tryReadRegister(final chain.Final) (view registerView, err error) {
+func (h *handlers) tryReadSystemAccount(final chain.Final) (view systemAccountView, err error) {
 	st := h.node.Store()
 	view.final = final
-	view.Register, err = chain.ReadRegister(st.Account)
+	view.SystemAccount, err = chain.ReadSystemAccount(st.Account)
 	if err != nil || h.node.Rules().Params.Consensus == "stake" { // Nobody votes there.
 		return view, err
 	}
@@ -47,14 +47,14 @@ func (h *handlers) tryReadRegister(final chain.Final) (view registerView, err er
 		return view, err
 	}
 	for _, hash := range blocks {
-		before, after, err := registersAround(st, hash)
+		before, after, err := systemAccountsAround(st, hash)
 		if err != nil {
 			return view, err
 		}
 		if after == nil {
 			continue
 		}
-		view.Register = after // The block may have arrived since the register was read.
+		view.SystemAccount = after // The block may have arrived since the system account was read.
 		if maps.Equal(before.Validators, after.Validators) && maps.Equal(before.Organisations, after.Organisations) {
 			continue
 		}
@@ -69,11 +69,11 @@ func (h *handlers) tryReadRegister(final chain.Final) (view registerView, err er
 	return view, nil
 }
 
-// blocksWithOrders returns the blocks above a height that have a transaction to the register, the lowest first.
+// blocksWithOrders returns the blocks above a height that have a transaction to the system account, the lowest first.
 func blocksWithOrders(st *store.Store, above uint64) (blocks []chain.Hash, err error) {
 	var before *store.TxPos
 	for {
-		latest, err := st.History(chain.RegisterAddress, before, 1)
+		latest, err := st.History(chain.SystemAddress, before, 1)
 		if err != nil {
 			return nil, fmt.Errorf("read the governance transactions: %w", err)
 		}
@@ -86,22 +86,22 @@ func blocksWithOrders(st *store.Store, above uint64) (blocks []chain.Hash, err e
 	}
 }
 
-// registersAround returns the register before and after a block of the best chain, or nil if the block leaves it alone.
-func registersAround(st *store.Store, block chain.Hash) (before, after *chain.Register, err error) {
+// systemAccountsAround returns the system account before and after a block of the best chain, or nil if the block leaves it alone.
+func systemAccountsAround(st *store.Store, block chain.Hash) (before, after *chain.SystemAccount, err error) {
 	diff, err := st.UndoData(block)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the changes of block %s: %w", block, err)
 	}
-	i := slices.IndexFunc(diff, func(c chain.AccountChange) bool { return c.Address == chain.RegisterAddress })
+	i := slices.IndexFunc(diff, func(c chain.AccountChange) bool { return c.Address == chain.SystemAddress })
 	if i < 0 {
 		return nil, nil, nil
 	}
-	before, errBefore := chain.ReadRegister(func(chain.Address) (chain.Account, error) { return diff[i].Old, nil })
-	after, errAfter := chain.ReadRegister(func(chain.Address) (chain.Account, error) { return diff[i].New, nil })
+	before, errBefore := chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return diff[i].Old, nil })
+	after, errAfter := chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return diff[i].New, nil })
 	return before, after, errors.Join(errBefore, errAfter)
 }
 
-// votes returns the votes that are decided after a final block, and the open ones. If the register cannot be read, it
+// votes returns the votes that are decided after a final block, and the open ones. If the system account cannot be read, it
 // returns none, and the check of the store says why.
 func (h *handlers) votes(final chain.Final) []client.Vote {
 	rules := h.node.Rules()
@@ -109,10 +109,10 @@ func (h *handlers) votes(final chain.Final) []client.Vote {
 		return nil
 	}
 	nominees := h.nominees()
-	if rules.Params.Consensus == "stake" && len(nominees) == 0 { // The register is large there.
+	if rules.Params.Consensus == "stake" && len(nominees) == 0 { // The system account is large there.
 		return nil
 	}
-	view, err := h.readRegister(final)
+	view, err := h.readSystemAccount(final)
 	if err != nil {
 		return nil
 	}

@@ -25,7 +25,7 @@ func TestPlaceholdersReplaceVotesAndAreNotListed(t *testing.T) {
 	cast := func(orders ...string) ballot.Votes {
 		t.Helper()
 		for _, order := range orders {
-			n.add(t, n.sign(validatorKey, chain.Transaction{Nonce: nonce, To: chain.RegisterAddress, Data: order}))
+			n.add(t, n.sign(validatorKey, chain.Transaction{Nonce: nonce, To: chain.SystemAddress, Data: order}))
 			nonce++
 		}
 		n.mine(t, testAddress)
@@ -64,7 +64,7 @@ func TestAgeOfAnOpenVoteIsThatOfItsOrder(t *testing.T) {
 	var cast []time.Time
 	for nonce, order := range []string{chain.RemoveOrganisationOrder("north"), chain.ProposeOrder(testAddress, 0)} {
 		nodetest.Await(t, "a later timestamp", func() bool { return uint64(time.Now().UnixMilli()) > n.ledger.Tip().Tip.Timestamp })
-		n.add(t, n.sign(validatorKey, chain.Transaction{Nonce: uint64(nonce), To: chain.RegisterAddress, Data: order}))
+		n.add(t, n.sign(validatorKey, chain.Transaction{Nonce: uint64(nonce), To: chain.SystemAddress, Data: order}))
 		cast = append(cast, time.UnixMilli(int64(n.mine(t, testAddress).Timestamp)))
 	}
 	for limit, want := range map[time.Time]ballot.Votes{cast[0]: {}, cast[1]: {Organisation: own.Organisation}, cast[1].Add(time.Millisecond): own} {
@@ -110,7 +110,7 @@ func addressesOf(seeds ...byte) (addresses []chain.Address) {
 func (c *council) cast(t *testing.T, order string, seeds ...byte) uint64 {
 	t.Helper()
 	for _, seed := range seeds {
-		c.add(t, c.sign(seed, chain.Transaction{Nonce: c.nonces[seed], To: chain.RegisterAddress, Data: order}))
+		c.add(t, c.sign(seed, chain.Transaction{Nonce: c.nonces[seed], To: chain.SystemAddress, Data: order}))
 		c.nonces[seed]++
 	}
 	return c.mine(t, testAddress).Height

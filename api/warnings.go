@@ -32,15 +32,15 @@ func (h *handlers) ownWarnings(ctx context.Context, reading string) (found []cli
 }
 
 // groupAfterRemoval returns the node's lists if an organisation or a member has been voted out, because they take a
-// while to read. If the register cannot be read, the check of the store says why.
+// while to read. If the system account cannot be read, the check of the store says why.
 func (h *handlers) groupAfterRemoval(ctx context.Context) (g departure.Group, known bool) {
 	g = departure.Group{Organisations: &client.Organisations{}, Validators: &client.Validators{}}
 	if h.node.Rules().Params.Organisations != nil {
-		register, err := h.organisationRegister()
+		system, err := h.organisationSystemAccount()
 		if err != nil {
 			return g, false
 		}
-		g.Organisations = new(organisationsOf(register))
+		g.Organisations = new(organisationsOf(system))
 	}
 	isRemoved := func(o client.Organisation) bool { return o.Administrator == "" }
 	if !slices.ContainsFunc(g.Organisations.Organisations, isRemoved) && !h.hasLeavingMember() {

@@ -95,7 +95,7 @@ func (a Address) inRange() bool {
 type Account struct {
 	Balance uint64 `json:"balance"`
 	Nonce   uint64 `json:"nonce"` // number of transactions sent
-	// Data is the canonical JSON of a Register on the register's account. On that of an
+	// Data is the canonical JSON of a SystemAccount on the system account. On the account of an
 	// organisation's key, it is what Writer reads.
 	Data string `json:"data,omitzero"`
 }
@@ -123,7 +123,7 @@ func (r *Rules) GenesisAccounts() Diff {
 		accounts[a] = Account{Balance: accounts[a].Balance, Data: Writer{Organisation: name, State: WriterAdministrator}.data()}
 	}
 	if len(r.Params.Validators) > 0 {
-		accounts[RegisterAddress] = r.Params.genesisRegister()
+		accounts[SystemAddress] = r.Params.genesisSystemAccount()
 	}
 	var diff Diff
 	for _, a := range slices.Sorted(maps.Keys(accounts)) {
@@ -141,8 +141,8 @@ type Overlay struct {
 	diff   Diff
 	index  map[Address]int // into diff
 
-	register *Register // nil until it is needed
-	stale    bool      // the data of its account, in diff
+	system *SystemAccount // nil until it is needed
+	stale  bool           // the data of its account, in diff
 }
 
 // NewOverlay returns an Overlay without changes, for a block of this height.
@@ -156,7 +156,7 @@ func (o *Overlay) Get(a Address) (Account, error) {
 	return o.get(a)
 }
 
-// get is Get, but the data of the register can be stale.
+// get is Get, but the data of the system account can be stale.
 func (o *Overlay) get(a Address) (Account, error) {
 	if i, changed := o.index[a]; changed {
 		return o.diff[i].New, nil
@@ -184,17 +184,17 @@ func (o *Overlay) set(a Address, old, now Account) {
 	o.diff[i].New = now
 }
 
-// flush writes the register into the data of its account.
+// flush writes the changed system account into its data.
 func (o *Overlay) flush() {
 	if o.stale {
-		o.diff[o.index[RegisterAddress]].New.Data = string(mustMarshal(o.register))
+		o.diff[o.index[SystemAddress]].New.Data = string(mustMarshal(o.system))
 		o.stale = false
 	}
 }
 
-// isOrder reports whether t goes to the register of a chain that has one.
+// isOrder reports whether t goes to the system account of a chain that has one.
 func (r *Rules) isOrder(t *Transaction) bool {
-	return len(r.Params.Validators) > 0 && t.To == RegisterAddress
+	return len(r.Params.Validators) > 0 && t.To == SystemAddress
 }
 
 // Apply executes one transaction (protocol §5). If it fails, nothing has changed;
@@ -282,8 +282,8 @@ func (p Params) RewardAt(height uint64) uint64 {
 // parent (protocol §5) and returns the changes. An error matches ErrInvalidState
 // if the block breaks a rule, or if it was another validator's turn.
 func (r *Rules) Execute(b *Block, parent Accounts) (Diff, error) {
-	if r.Params.ByTurns() {
-		if err := r.checkTurn(b, parent); err != nil {
+	if r.Params.HasSchedule() {
+		if err := r.checkSchedule(b, parent); err != nil {
 			return nil, err
 		}
 	}

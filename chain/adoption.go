@@ -38,12 +38,12 @@ func (p Params) CheckAdoption(version uint64) error {
 func (p *Params) allowsPairs() bool { return p.Consensus == "authority" && p.Reward == 0 }
 
 // ReadRulesVersion returns the version of the rules for the children of some block, given the accounts
-// after it. It reads nothing else of the register.
+// after it. It reads nothing else of the system account.
 func (r *Rules) ReadRulesVersion(accounts Accounts) (uint64, error) {
 	if !r.Params.allowsPairs() {
 		return SlotRules, nil
 	}
-	a, err := accounts(RegisterAddress)
+	a, err := accounts(SystemAddress)
 	if err != nil {
 		return 0, fmt.Errorf("read the version of the rules: %w", err)
 	}
@@ -74,7 +74,7 @@ func AdoptOrder(version uint64, signatures map[Address]Signature) string {
 
 // IsAdoption reports whether t has the recipient and the beginning of an AdoptOrder. It need not be valid.
 func (t *Transaction) IsAdoption() bool {
-	return t.To == RegisterAddress && strings.HasPrefix(t.Data, `{"rules":`)
+	return t.To == SystemAddress && strings.HasPrefix(t.Data, `{"rules":`)
 }
 
 // adoption is the order that changes the rules.
@@ -83,21 +83,21 @@ type adoption struct {
 	Signatures map[Address]Signature `json:"signatures"`
 }
 
-// checkAdoption applies the conditions of an adoption that depend on the register. The signatures come last,
+// checkAdoption applies the conditions of an adoption that depend on the system account. The signatures come last,
 // so that only a validator can make a node check them.
-func (r *Rules) checkAdoption(c *checker, register *Register, from Address, a *adoption) bool {
-	v := register.Validators
+func (r *Rules) checkAdoption(c *checker, system *SystemAccount, from Address, a *adoption) bool {
+	v := system.Validators
 	var power uint64
 	for signer := range a.Signatures {
 		power += v[signer]
 	}
-	ok := holds(c, RuleRegister, v[from] > 0, "a validator as sender: only they adopt rules", from) &&
-		holds(c, RuleRegister, a.Rules > register.Rules, "later rules than those in force", a.Rules) &&
-		holds(c, RuleRegister, v.HasQuorum(power), "signatures with more than two thirds of the voting power", fmt.Sprintf("%d of %d", power, v.Total()))
+	ok := holds(c, RuleSystemAccount, v[from] > 0, "a validator as sender: only they adopt rules", from) &&
+		holds(c, RuleSystemAccount, a.Rules > system.Rules, "later rules than those in force", a.Rules) &&
+		holds(c, RuleSystemAccount, v.HasQuorum(power), "signatures with more than two thirds of the voting power", fmt.Sprintf("%d of %d", power, v.Total()))
 	signed := r.AdoptionBytes(a.Rules, v)
 	for _, signer := range slices.Sorted(maps.Keys(a.Signatures)) {
-		ok = ok && holds(c, RuleRegister, v[signer] > 0, "signatures of validators only", signer) &&
-			holds(c, RuleRegister, verifySignature(signer, signed, a.Signatures[signer]) == nil, "signatures for this chain, these rules and the present validators", signer)
+		ok = ok && holds(c, RuleSystemAccount, v[signer] > 0, "signatures of validators only", signer) &&
+			holds(c, RuleSystemAccount, verifySignature(signer, signed, a.Signatures[signer]) == nil, "signatures for this chain, these rules and the present validators", signer)
 	}
 	return ok
 }

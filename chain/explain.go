@@ -34,29 +34,29 @@ type Rule string
 
 // The rules. Protocol §11 repeats these comments, and a test compares them.
 const (
-	RuleSize        Rule = "size"         // block ≤ `max_block_bytes`; header ≤ 4096; transaction ≤ `max_block_bytes` − 2100; receipt ≤ 8454144 bytes
-	RuleForm        Rule = "form"         // canonical bytes; all fields and no other; integers in range; addresses; `from` set; `to` set or `amount` 0
-	RuleVersion     Rule = "version"      // 1
-	RuleData        Rule = "data"         // note ≤ 256 bytes; record ≤ `max_data_bytes`
-	RuleHash        Rule = "hash"         // SHA-256(seal ‖ nonce)
-	RuleMiner       Rule = "miner"        // an address, except in genesis
-	RuleWork        Rule = "work"         // `hash` ≤ target of the claimed difficulty
-	RuleSeal        Rule = "seal"         // `nonce` is 0 and `signature` is that of `miner` over `hash`, where validators take turns
-	RuleTxCount     Rule = "tx_count"     // the number of transactions
-	RuleTxRoot      Rule = "tx_root"      // the Merkle root of the transactions
-	RulePrevHash    Rule = "prev_hash"    // the parent's hash
-	RuleHeight      Rule = "height"       // the parent's + 1; above 0, except in genesis
-	RuleTimestamp   Rule = "timestamp"    // greater than the parent's; with turns under rules 1, the beginning of a slot
-	RuleHistoryRoot Rule = "history_root" // the Merkle root of all earlier hashes
-	RuleDifficulty  Rule = "difficulty"   // at least 1; what §6 prescribes
-	RuleProducer    Rule = "producer"     // `miner` is the validator whose turn the slot is, or under rules 2 the pair
-	RuleSignature   Rule = "signature"    // Ed25519 under ZIP-215, for this chain
-	RuleNonce       Rule = "nonce"        // the account's next
-	RuleBalance     Rule = "balance"      // at least `amount` + `fee`
-	RuleOverflow    Rule = "overflow"     // no balance, nonce or sum of fees above MaxInteger
-	RuleRegister    Rule = "register"     // an order to the register whose conditions hold
-	RuleWriter      Rule = "writer"       // on a chain with organisations, `from` is a key that writes for one, or a validator that sends an order
-	RuleProof       Rule = "proof"        // sizes, indexes and both inclusion proofs
+	RuleSize          Rule = "size"         // block ≤ `max_block_bytes`; header ≤ 4096; transaction ≤ `max_block_bytes` − 2100; receipt ≤ 8454144 bytes
+	RuleForm          Rule = "form"         // canonical bytes; all fields and no other; integers in range; addresses; `from` set; `to` set or `amount` 0
+	RuleVersion       Rule = "version"      // 1
+	RuleData          Rule = "data"         // note ≤ 256 bytes; record ≤ `max_data_bytes`
+	RuleHash          Rule = "hash"         // SHA-256(seal ‖ nonce)
+	RuleMiner         Rule = "miner"        // an address, except in genesis
+	RuleWork          Rule = "work"         // `hash` ≤ target of the claimed difficulty
+	RuleSeal          Rule = "seal"         // `nonce` is 0 and `signature` is that of `miner` over `hash`, where validators take turns
+	RuleTxCount       Rule = "tx_count"     // the number of transactions
+	RuleTxRoot        Rule = "tx_root"      // the Merkle root of the transactions
+	RulePrevHash      Rule = "prev_hash"    // the parent's hash
+	RuleHeight        Rule = "height"       // the parent's + 1; above 0, except in genesis
+	RuleTimestamp     Rule = "timestamp"    // greater than the parent's; with a schedule under rules 1, the beginning of a slot
+	RuleHistoryRoot   Rule = "history_root" // the Merkle root of all earlier hashes
+	RuleDifficulty    Rule = "difficulty"   // at least 1; what §6 prescribes
+	RuleProducer      Rule = "producer"     // `miner` is the validator whose turn the slot is, or under rules 2 the pair
+	RuleSignature     Rule = "signature"    // Ed25519 under ZIP-215, for this chain
+	RuleNonce         Rule = "nonce"        // the account's next
+	RuleBalance       Rule = "balance"      // at least `amount` + `fee`
+	RuleOverflow      Rule = "overflow"     // no balance, nonce or sum of fees above MaxInteger
+	RuleSystemAccount Rule = "register"     // an order to the system account whose conditions hold
+	RuleWriter        Rule = "writer"       // on a chain with organisations, `from` is a key that writes for one, or a validator that sends an order
+	RuleProof         Rule = "proof"        // sizes, indexes and both inclusion proofs
 )
 
 // RuleError names the broken rule, what it requires and what was found. It
@@ -186,7 +186,7 @@ func (r *Rules) ExplainBlock(raw []byte, parent ParentFunc) ([]RuleResult, error
 		return c.results, err
 	}
 	state.verifyHeader(c, &b.Header, version == PairRules)
-	if r.Params.ByTurns() {
+	if r.Params.HasSchedule() {
 		validators, err := ReadValidators(accounts)
 		if err != nil {
 			return c.results, err

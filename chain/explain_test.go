@@ -22,7 +22,7 @@ func validate(r *chain.Rules, s chain.State, accounts accountMap, raw []byte) er
 	if err := s.VerifyHeader(&b.Header); err != nil {
 		return err
 	}
-	if r.Params.ByTurns() {
+	if r.Params.HasSchedule() {
 		validators, err := chain.ReadValidators(accounts.get)
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ var ( // the two kinds, short for the tables
 func TestEveryRuleCanBeBroken(t *testing.T) {
 	covered := map[chain.Rule]bool{}
 	names, _ := ruleComments(t)
-	rows := slices.Concat(headerViolations, turnViolations, blockViolations, transactionViolations, writerViolations, receiptViolations(t))
+	rows := slices.Concat(headerViolations, scheduleViolations, blockViolations, transactionViolations, writerViolations, receiptViolations(t))
 	for _, row := range rows {
 		covered[row.rule] = true
 		t.Run(string(row.rule)+"/"+row.how, func(t *testing.T) {
@@ -412,9 +412,9 @@ var transactionViolations = []violation{
 		d := s.rules.Sign(chain.Transaction{Fee: maxInteger - 5}, dave.seed)
 		return s.validate(child(s.state, []*chain.Transaction{d, a}, nil).Raw())
 	}},
-	{chain.RuleRegister, invalidState, "a payment to the register", func(s fixture) error {
+	{chain.RuleSystemAccount, invalidState, "a payment to the register", func(s fixture) error {
 		s.rules.Params.Validators = chain.Validators{alice.address: 1}
-		return s.txs(alice, chain.Transaction{Nonce: 3, To: chain.RegisterAddress, Amount: 1})
+		return s.txs(alice, chain.Transaction{Nonce: 3, To: chain.SystemAddress, Amount: 1})
 	}},
 }
 

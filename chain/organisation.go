@@ -18,7 +18,7 @@ type OrganisationBallot struct {
 }
 
 // AddWriterOrder returns the data of an order with which an administration key adds a writer.
-// Like all orders, it goes to RegisterAddress with amount 0 (protocol §12.11).
+// Like all orders, it goes to SystemAddress with amount 0 (protocol §12.11).
 func AddWriterOrder(q WriterRequest) string {
 	return string(mustMarshal(addWriter{q.Key, q.Organisation, q.Signature}))
 }
@@ -43,8 +43,8 @@ func RemoveOrganisationOrder(name string) string { return string(mustMarshal(vot
 type organisationOrder interface {
 	// key returns the key that the order is about, or "".
 	key() Address
-	// check applies the conditions that depend on the register and on the account of key.
-	check(c *checker, r *Register, from Address, key Account) bool
+	// check applies the conditions that depend on the system account and on the account of key.
+	check(c *checker, r *SystemAccount, from Address, key Account) bool
 	// apply executes the order, and returns the Writer of key after it.
 	apply(o *Overlay, from Address, w Writer) (Writer, error)
 }
@@ -98,7 +98,7 @@ func requestOf(order any) (q WriterRequest, ok bool) {
 // requestIn returns the request that a transaction carries, if it is such an order.
 func requestIn(t *Transaction) (q WriterRequest, ok bool) {
 	order := newOrganisationOrder(t.Data)
-	if t.To != RegisterAddress || order == nil || canonical.Unmarshal([]byte(t.Data), order) != nil {
+	if t.To != SystemAddress || order == nil || canonical.Unmarshal([]byte(t.Data), order) != nil {
 		return q, false
 	}
 	q, ok = requestOf(order)
@@ -108,17 +108,17 @@ func requestIn(t *Transaction) (q WriterRequest, ok bool) {
 // checkOrganisationForm applies the conditions that depend neither on the state nor on a signature.
 func checkOrganisationForm(c *checker, order organisationOrder) bool {
 	if removal, ok := order.(*voteRemoval); ok {
-		return holds(c, RuleRegister, CheckOrganisation(removal.Organisation) == nil, "the name of an organisation", removal.Organisation)
+		return holds(c, RuleSystemAccount, CheckOrganisation(removal.Organisation) == nil, "the name of an organisation", removal.Organisation)
 	}
 	q, named := requestOf(order)
-	return holds(c, RuleRegister, order.key() != "" && order.key() != RegisterAddress, "the address of a key", order.key()) &&
-		(!named || holds(c, RuleRegister, CheckOrganisation(q.Organisation) == nil, "the name of an organisation", q.Organisation))
+	return holds(c, RuleSystemAccount, order.key() != "" && order.key() != SystemAddress, "the address of a key", order.key()) &&
+		(!named || holds(c, RuleSystemAccount, CheckOrganisation(q.Organisation) == nil, "the name of an organisation", q.Organisation))
 }
 
 // verifyRequest is the condition that the key of an order has signed its request, if it has one.
 func (r *Rules) verifyRequest(c *checker, order any) bool {
 	q, ok := requestOf(order)
-	return !ok || holds(c, RuleRegister, q.Verify(r.genesis.Hash) == nil,
+	return !ok || holds(c, RuleSystemAccount, q.Verify(r.genesis.Hash) == nil,
 		fmt.Sprintf("the signature of %s over this chain and the name %s", q.Key, q.Organisation), "another one")
 }
 
@@ -127,17 +127,17 @@ func (v *revokeWriter) key() Address      { return v.Key }
 func (v *voteAdministrator) key() Address { return v.Key }
 func (*voteRemoval) key() Address         { return "" }
 
-func (r *Register) checkAdministrator(c *checker, from Address, organisation string) bool {
-	return holds(c, RuleRegister, r.Organisations[organisation] == from, "the administration key of "+organisation+" as sender", from)
+func (r *SystemAccount) checkAdministrator(c *checker, from Address, organisation string) bool {
+	return holds(c, RuleSystemAccount, r.Organisations[organisation] == from, "the administration key of "+organisation+" as sender", from)
 }
 
 // checkNewKey is the condition that a key has never written, and belongs to no other organisation.
 func checkNewKey(c *checker, w Writer, organisation string) bool {
-	return holds(c, RuleRegister, w.Organisation == "" || w.State == WriterProposed && w.Organisation == organisation,
+	return holds(c, RuleSystemAccount, w.Organisation == "" || w.State == WriterProposed && w.Organisation == organisation,
 		"a new key, because a key is admitted only once", fmt.Sprintf("a key of %s (%s)", w.Organisation, w.State))
 }
 
-func (a *addWriter) check(c *checker, r *Register, from Address, key Account) bool {
+func (a *addWriter) check(c *checker, r *SystemAccount, from Address, key Account) bool {
 	return r.checkAdministrator(c, from, a.Organisation) && checkNewKey(c, key.Writer(), a.Organisation)
 }
 
@@ -154,12 +154,12 @@ func (o *Overlay) bind(w Writer, organisation string, state WriterState) Writer 
 	return w
 }
 
-func (v *revokeWriter) check(c *checker, r *Register, from Address, key Account) bool {
+func (v *revokeWriter) check(c *checker, r *SystemAccount, from Address, key Account) bool {
 	w := key.Writer()
-	return holds(c, RuleRegister, w.Name() != "", "a key that an organisation has admitted", v.Key) &&
+	return holds(c, RuleSystemAccount, w.Name() != "", "a key that an organisation has admitted", v.Key) &&
 		r.checkAdministrator(c, from, w.Organisation) &&
-		holds(c, RuleRegister, w.State != WriterAdministrator, "another key than the administration key, which only the validators replace", v.Key) &&
-		holds(c, RuleRegister, w.State == WriterActive || w.StolenSince != v.StolenSince, "another revocation than the key has already", w.State)
+		holds(c, RuleSystemAccount, w.State != WriterAdministrator, "another key than the administration key, which only the validators replace", v.Key) &&
+		holds(c, RuleSystemAccount, w.State == WriterActive || w.StolenSince != v.StolenSince, "another revocation than the key has already", w.State)
 }
 
 func (v *revokeWriter) apply(o *Overlay, _ Address, w Writer) (Writer, error) {
@@ -174,19 +174,19 @@ func (v *revokeWriter) apply(o *Overlay, _ Address, w Writer) (Writer, error) {
 
 // check also accepts an unused key of the organisation. A request is public, so the thief of an
 // administration key could otherwise add each successor as a writer, and never be replaced.
-func (v *voteAdministrator) check(c *checker, r *Register, from Address, key Account) bool {
+func (v *voteAdministrator) check(c *checker, r *SystemAccount, from Address, key Account) bool {
 	w := key.Writer()
 	unused := w.Organisation == v.Organisation && w.State != WriterAdministrator && key.Nonce == 0
 	present, known := r.Organisations[v.Organisation]
 	return r.checkVoter(c, from, OrganisationBallot{v.Key, v.Organisation}) &&
-		holds(c, RuleRegister, !known || present != "", "another name, because that of a removed organisation is never used again", v.Organisation) &&
-		(known || atMost(c, RuleRegister, uint64(len(r.Organisations))+1, MaxOrganisations, "names of organisations")) &&
+		holds(c, RuleSystemAccount, !known || present != "", "another name, because that of a removed organisation is never used again", v.Organisation) &&
+		(known || atMost(c, RuleSystemAccount, uint64(len(r.Organisations))+1, MaxOrganisations, "names of organisations")) &&
 		(unused || checkNewKey(c, w, v.Organisation))
 }
 
 // apply binds the key with the first vote. So any vote in the chain proves the name of the key.
 func (v *voteAdministrator) apply(o *Overlay, from Address, w Writer) (Writer, error) {
-	former := o.register.Organisations[v.Organisation]
+	former := o.system.Organisations[v.Organisation]
 	decided, err := o.voteOnOrganisation(from, OrganisationBallot{v.Key, v.Organisation})
 	if err != nil || !decided {
 		return o.bind(w, v.Organisation, cmp.Or(w.State, WriterProposed)), err
@@ -201,9 +201,9 @@ func (v *voteAdministrator) apply(o *Overlay, from Address, w Writer) (Writer, e
 	return o.bind(w, v.Organisation, WriterAdministrator), err
 }
 
-func (v *voteRemoval) check(c *checker, r *Register, from Address, _ Account) bool {
+func (v *voteRemoval) check(c *checker, r *SystemAccount, from Address, _ Account) bool {
 	return r.checkVoter(c, from, OrganisationBallot{"", v.Organisation}) &&
-		holds(c, RuleRegister, r.Organisations[v.Organisation] != "", "an organisation of this chain that is not removed yet", v.Organisation)
+		holds(c, RuleSystemAccount, r.Organisations[v.Organisation] != "", "an organisation of this chain that is not removed yet", v.Organisation)
 }
 
 func (v *voteRemoval) apply(o *Overlay, from Address, w Writer) (Writer, error) {
@@ -211,19 +211,19 @@ func (v *voteRemoval) apply(o *Overlay, from Address, w Writer) (Writer, error) 
 	return w, err
 }
 
-func (r *Register) checkVoter(c *checker, from Address, b OrganisationBallot) bool {
-	return holds(c, RuleRegister, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
-		holds(c, RuleRegister, r.OrganisationBallots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
+func (r *SystemAccount) checkVoter(c *checker, from Address, b OrganisationBallot) bool {
+	return holds(c, RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
+		holds(c, RuleSystemAccount, r.OrganisationBallots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
 }
 
 // voteOnOrganisation replaces the sender's ballot. If more than two thirds of the power agree, the
 // organisation changes and all ballots on it are void.
 func (o *Overlay) voteOnOrganisation(from Address, b OrganisationBallot) (decided bool, err error) {
-	account, err := o.openRegister()
+	account, err := o.openSystemAccount()
 	if err != nil {
 		return false, err
 	}
-	r := o.register
+	r := o.system
 	if r.OrganisationBallots == nil {
 		r.OrganisationBallots = map[Address]OrganisationBallot{}
 	}
@@ -241,7 +241,7 @@ func (o *Overlay) voteOnOrganisation(from Address, b OrganisationBallot) (decide
 	if len(r.OrganisationBallots) == 0 {
 		r.OrganisationBallots = nil // so that equal states have equal bytes
 	}
-	o.changeRegister(account, account)
+	o.changeSystemAccount(account, account)
 	return decided, nil
 }
 
@@ -260,7 +260,7 @@ func (o *Overlay) changeWriter(key Address, change func(Writer) (Writer, error))
 	return err
 }
 
-// checkOrganisationOrder applies the conditions that depend on the state. The register is open.
+// checkOrganisationOrder applies the conditions that depend on the state. The system account is open.
 func (o *Overlay) checkOrganisationOrder(c *checker, from Address, order organisationOrder) (ok bool, err error) {
 	var account Account
 	if order.key() != "" {
@@ -268,10 +268,10 @@ func (o *Overlay) checkOrganisationOrder(c *checker, from Address, order organis
 			return false, err
 		}
 	}
-	return order.check(c, o.register, from, account), nil
+	return order.check(c, o.system, from, account), nil
 }
 
-// applyOrganisationOrder is applyOrder for the orders of this file. The register is open.
+// applyOrganisationOrder is applyOrder for the orders of this file. The system account is open.
 func (o *Overlay) applyOrganisationOrder(c *checker, t *Transaction, order organisationOrder, from, paid Account) error {
 	if ok, err := o.checkOrganisationOrder(c, t.From, order); !ok || !o.rules.verifyRequest(c, order) || c.err != nil {
 		return err
@@ -305,7 +305,7 @@ func (p Params) checkOrganisations() error {
 		if _, err := key.Key(); err != nil {
 			return fmt.Errorf(`field "organisations": %s: %w`, name, err)
 		}
-		if key == RegisterAddress {
+		if key == SystemAddress {
 			return fmt.Errorf(`field "organisations": %s: %s is the system account, which nobody owns`, name, key)
 		}
 		if other := names[key]; other != "" {

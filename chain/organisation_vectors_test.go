@@ -86,12 +86,12 @@ func (v *organisationVectors) describe(t testing.TB, accounts accountMap) (state
 	for _, k := range v.Keys {
 		names[k.Address] = k.Name
 	}
-	register, err := chain.ReadRegister(accounts.get)
+	system, err := chain.ReadSystemAccount(accounts.get)
 	if err != nil {
 		t.Fatal(err)
 	}
 	parts := map[string]map[string]any{"ballots": {}, "keys": {}, "organisations": {}, "validators": {}}
-	for voter, b := range register.OrganisationBallots {
+	for voter, b := range system.OrganisationBallots {
 		parts["ballots"][names[voter]] = []string{b.Organisation, names[b.Administrator]}
 	}
 	for a, account := range accounts {
@@ -99,10 +99,10 @@ func (v *organisationVectors) describe(t testing.TB, accounts accountMap) (state
 			parts["keys"][names[a]] = []any{w.Organisation, w.State, w.Added, w.Revoked, w.StolenSince}
 		}
 	}
-	for name, a := range register.Organisations {
+	for name, a := range system.Organisations {
 		parts["organisations"][name] = names[a]
 	}
-	for a, power := range register.Validators {
+	for a, power := range system.Validators {
 		parts["validators"][names[a]] = power
 	}
 	raw, err := json.Marshal(parts)
@@ -246,7 +246,7 @@ func TestChainHasAtMostAThousandNames(t *testing.T) {
 	r := newRules(t, p)
 	o, nonce := r.NewOverlay(accountMap{}.apply(t, r.GenesisAccounts()).get, 1), uint64(0)
 	vote := func(data string) error {
-		return o.Apply(chain.NewTransaction(chain.Transaction{Data: data, From: alice.address, Nonce: nonce, To: chain.RegisterAddress}))
+		return o.Apply(chain.NewTransaction(chain.Transaction{Data: data, From: alice.address, Nonce: nonce, To: chain.SystemAddress}))
 	}
 	for _, order := range []string{
 		chain.AdministratorOrder(r.SignWriterRequest("last", bob.seed)),
@@ -258,7 +258,7 @@ func TestChainHasAtMostAThousandNames(t *testing.T) {
 		}
 		nonce++
 	}
-	wantRule(t, vote(chain.AdministratorOrder(r.SignWriterRequest("more", alice.seed))), chain.RuleRegister, chain.ErrInvalidState)
+	wantRule(t, vote(chain.AdministratorOrder(r.SignWriterRequest("more", alice.seed))), chain.RuleSystemAccount, chain.ErrInvalidState)
 
 	p.Organisations["last"] = bob.address
 	if err := p.Check(); err != nil {
@@ -315,7 +315,7 @@ func FuzzOrganisationOrder(f *testing.F) {
 		state %= uint(len(states))
 		before, from := states[state], senders[sender%uint(len(senders))]
 		checkOrder(t, rules[state], before, chain.NewTransaction(chain.Transaction{
-			Amount: amount % maxInteger, Data: strings.ToValidUTF8(data, "?"), From: from, Nonce: before[from].Nonce, To: chain.RegisterAddress,
+			Amount: amount % maxInteger, Data: strings.ToValidUTF8(data, "?"), From: from, Nonce: before[from].Nonce, To: chain.SystemAddress,
 		}))
 	})
 }
@@ -333,7 +333,7 @@ func checkOrder(t *testing.T, r *chain.Rules, before accountMap, tx *chain.Trans
 		t.Fatalf("%v, but it can be executed", refusal)
 	case err != nil && !errors.Is(err, chain.ErrInvalidState):
 		t.Fatalf("want a broken rule, got %v", err)
-	case refusal == nil && checkRule(err, chain.RuleRegister, chain.ErrInvalidState) == nil:
+	case refusal == nil && checkRule(err, chain.RuleSystemAccount, chain.ErrInvalidState) == nil:
 		t.Fatalf("%v, but the pool accepts it", err)
 	case err != nil && !maps.Equal(after, before):
 		t.Fatalf("%v, but it made the changes %v", err, o.Diff())
@@ -348,7 +348,7 @@ func checkOrder(t *testing.T, r *chain.Rules, before accountMap, tx *chain.Trans
 	}
 }
 
-// afterVote returns the register after a validator's vote, which makes o write all that it keeps of it.
+// afterVote returns the system account after a validator's vote, which makes o write all that it keeps of it.
 func afterVote(t *testing.T, o *chain.Overlay) string {
 	t.Helper()
 	validators, err := chain.ReadValidators(o.Get)
@@ -357,10 +357,10 @@ func afterVote(t *testing.T, o *chain.Overlay) string {
 	}
 	voter := slices.Min(slices.Collect(maps.Keys(validators)))
 	account, _ := o.Get(voter)
-	vote := chain.Transaction{Data: chain.ProposeOrder(carol.address, 1), From: voter, Nonce: account.Nonce, To: chain.RegisterAddress}
+	vote := chain.Transaction{Data: chain.ProposeOrder(carol.address, 1), From: voter, Nonce: account.Nonce, To: chain.SystemAddress}
 	if err := o.Apply(chain.NewTransaction(vote)); err != nil {
 		t.Fatal(err)
 	}
-	account, _ = o.Get(chain.RegisterAddress)
+	account, _ = o.Get(chain.SystemAddress)
 	return account.Data
 }

@@ -12,18 +12,18 @@ import "fmt"
 func (v Validators) PairOwner(height uint64) Address { return v.Owner(height/2 + height%2) }
 
 // VerifyLink is VerifyHeader for a chain under any version of the rules. If the chain can adopt PairRules,
-// it leaves it to VerifyTurn or VerifyAndExecute whether the timestamp has to begin a slot.
+// it leaves it to VerifySchedule or VerifyAndExecute whether the timestamp has to begin a slot.
 func (s *State) VerifyLink(h *Header) error {
 	var c checker
 	s.verifyHeader(&c, h, s.rules.Params.allowsPairs())
 	return c.err
 }
 
-// VerifyTurn checks that the miner of h could produce it at its timestamp, on a chain with turns. version and v are
+// VerifySchedule checks that the miner of h could produce it at its timestamp, on a chain with a schedule. version and v are
 // the rules and the validators after the parent. The error matches ErrInvalid.
-func (r *Rules) VerifyTurn(version uint64, v Validators, h *Header) error {
+func (r *Rules) VerifySchedule(version uint64, v Validators, h *Header) error {
 	var c checker
-	if version == SlotRules && r.Params.ByTurns() {
+	if version == SlotRules && r.Params.HasSchedule() {
 		c.err = r.Params.verifySlotStart(h)
 	}
 	r.verifyProducer(&c, version, v, h)

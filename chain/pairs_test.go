@@ -77,7 +77,7 @@ func (c pairChain) other() key {
 
 // slotOf returns when the next slot of a validator begins.
 func (c pairChain) slotOf(k key) uint64 {
-	timestamp, _ := c.rules.Params.NextTurn(c.validators(), k.address, c.state.Tip.Timestamp)
+	timestamp, _ := c.rules.Params.NextSlot(c.validators(), k.address, c.state.Tip.Timestamp)
 	return timestamp
 }
 
@@ -94,7 +94,7 @@ func (c pairChain) inSlot(txs ...*chain.Transaction) *chain.Block {
 }
 
 func (c pairChain) order(from key, data string) *chain.Transaction {
-	return c.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: data, Nonce: c.accounts[from.address].Nonce}, from.seed)
+	return c.rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: data, Nonce: c.accounts[from.address].Nonce}, from.seed)
 }
 
 func signAll(message []byte, signers ...key) map[chain.Address]chain.Signature {
@@ -122,7 +122,7 @@ func (c pairChain) try(b *chain.Block) (pairChain, error) {
 	if (broken >= 0) != (err != nil) || err != nil && results[broken].Rule != ruleIn(err) {
 		c.t.Errorf("validation says %v, but the explanation is %+v", err, results)
 	}
-	if turn := c.rules.VerifyTurn(c.version(), c.validators(), &b.Header); turn != nil && ruleIn(turn) != ruleIn(err) || turn == nil && ruleIn(err) == chain.RuleProducer {
+	if turn := c.rules.VerifySchedule(c.version(), c.validators(), &b.Header); turn != nil && ruleIn(turn) != ruleIn(err) || turn == nil && ruleIn(err) == chain.RuleProducer {
 		c.t.Errorf("validation says %v, but VerifyTurn says %v", err, turn)
 	}
 	if err == nil {
@@ -187,7 +187,7 @@ func TestRulesChangeOnlyByAValidOrder(t *testing.T) {
 		if r.VerifyOrder(tx) == nil && r.NewOverlay(c.accounts.get, 0).AdmitOrder(tx) == nil {
 			t.Errorf("%s: a pool would take the order", reason)
 		}
-		reject(reason, chain.RuleRegister, c.inSlot(tx))
+		reject(reason, chain.RuleSystemAccount, c.inSlot(tx))
 	}
 	stranger := newKey("stranger")
 	signedFor := func(r *chain.Rules, version uint64, validators chain.Validators) string {
@@ -273,7 +273,7 @@ func TestSignaturesOfAnAdoptionEndWithTheirValidators(t *testing.T) {
 	old, vote := c.adoption(council...), chain.ProposeOrder(alice.address, 2)
 	c = c.add(c.inSlot(c.order(alice, vote), c.order(bob, vote), c.order(carol, vote)))
 	_, err := c.try(c.inSlot(c.order(alice, old)))
-	wantRule(t, err, chain.RuleRegister, chain.ErrInvalidState)
+	wantRule(t, err, chain.RuleSystemAccount, chain.ErrInvalidState)
 
 	c = c.add(c.inSlot(c.order(alice, c.adoption(alice, bob, carol))))
 	vote = chain.ProposeOrder(alice.address, 1)
@@ -293,7 +293,7 @@ func TestOnlyAuthorityWithoutARewardCanAdopt(t *testing.T) {
 		if err := c.rules.Params.CheckAdoption(chain.PairRules); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("want a reason with %q, got %v", reason, err)
 		}
-		wantRule(t, c.rules.NewOverlay(c.accounts.get, 1).Apply(c.order(alice, c.adoption(council...))), chain.RuleRegister, chain.ErrInvalidState)
+		wantRule(t, c.rules.NewOverlay(c.accounts.get, 1).Apply(c.order(alice, c.adoption(council...))), chain.RuleSystemAccount, chain.ErrInvalidState)
 	}
 }
 
@@ -314,7 +314,7 @@ func TestReleasedFunctionsKeepRulesOne(t *testing.T) {
 	c := newPairChain(t, councilRules(t, nil))
 	late := c.block(bob, c.slotOf(bob)+50)
 	wantRule(t, c.state.VerifyHeader(&late.Header), chain.RuleTimestamp, chain.ErrInvalid)
-	wantRule(t, chain.Turns{}.VerifyHeader(&c.state, &late.Header), chain.RuleTimestamp, chain.ErrInvalid)
+	wantRule(t, chain.Schedule{}.VerifyHeader(&c.state, &late.Header), chain.RuleTimestamp, chain.ErrInvalid)
 	if _, err := c.rules.Execute(late, c.accounts.get); err != nil || c.rules.VerifyProducer(c.validators(), &late.Header) != nil {
 		t.Errorf("want Execute and VerifyProducer to leave the timestamp to VerifyHeader, got %v", err)
 	}

@@ -62,11 +62,11 @@ func (p Params) Check() error {
 	if _, err := NewEngine(p); err != nil {
 		return err
 	}
-	if p.RetargetWindow != 0 && !p.ByTurns() && (p.RetargetWindow < 10 || p.RetargetWindow > 1000) {
+	if p.RetargetWindow != 0 && !p.HasSchedule() && (p.RetargetWindow < 10 || p.RetargetWindow > 1000) {
 		return fmt.Errorf(`field "retarget_window": want 10 to 1000, got %d (or 0 to keep the initial difficulty)`, p.RetargetWindow)
 	}
 	difficulty, window, minData := uint64(canonical.MaxInteger), uint64(1000), uint64(0)
-	if p.ByTurns() {
+	if p.HasSchedule() {
 		difficulty, window = 1, 0
 	}
 	if p.Validators != nil {
@@ -89,15 +89,15 @@ func (p Params) Check() error {
 
 // checkValidators applies the limits of protocol §12.1.
 func (p Params) checkValidators() error {
-	if p.Validators == nil && p.ByTurns() {
+	if p.Validators == nil && p.HasSchedule() {
 		return fmt.Errorf(`field "validators": missing; with consensus %q, add the addresses of those who produce the blocks`, p.Consensus)
 	}
 	if p.Validators != nil {
 		if err := p.Validators.Check(); err != nil {
 			return fmt.Errorf(`field "validators": %w`, err)
 		}
-		if _, taken := p.Allocations[RegisterAddress]; taken {
-			return fmt.Errorf(`field "allocations": %s is the system account, which nobody owns`, RegisterAddress)
+		if _, taken := p.Allocations[SystemAddress]; taken {
+			return fmt.Errorf(`field "allocations": %s is the system account, which nobody owns`, SystemAddress)
 		}
 	}
 	stake := []limits{

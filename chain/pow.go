@@ -30,15 +30,15 @@ func NewEngine(p Params) (Engine, error) {
 	case "pow":
 		return ProofOfWork{}, nil
 	case "authority", "stake":
-		return Turns{}, nil
+		return Schedule{}, nil
 	default:
 		return nil, fmt.Errorf(`field "consensus": want "pow", "authority" or "stake", got %.60q`, p.Consensus)
 	}
 }
 
-// ByTurns reports whether validators produce the blocks by turns, instead of proof of work
+// HasSchedule reports whether validators produce the blocks by a schedule, instead of proof of work
 // (protocol §12.3).
-func (p Params) ByTurns() bool { return p.Consensus == "authority" || p.Consensus == "stake" }
+func (p Params) HasSchedule() bool { return p.Consensus == "authority" || p.Consensus == "stake" }
 
 // maxHalvings limits k of protocol §6.
 const maxHalvings = 20

@@ -121,7 +121,7 @@ func (r *Rules) VerifyFinality(receipt *Receipt, trusted ...Hash) error {
 		return Invalid(RuleProof, "a chain with validators", r.Params.ChainID)
 	}
 	for _, h := range []*Header{&receipt.Header, &receipt.Tip} {
-		if r.Params.ByTurns() != (h.Signature != Signature{}) {
+		if r.Params.HasSchedule() != (h.Signature != Signature{}) {
 			return Invalid(RuleForm, "headers of a chain with consensus "+r.Params.Consensus, h.Signature)
 		}
 	}

@@ -38,7 +38,7 @@ func NewWriterProof(b *Block, key Address, history []merkle.Hash) (*WriterProof,
 func (p *WriterProof) verify(c *checker, r *Receipt) bool {
 	order := NewTransaction(p.Transaction)
 	q, named := requestIn(order)
-	ok := holds(c, RuleProof, r.Transaction.To != RegisterAddress, "no writer in the receipt of a governance transaction", r.Transaction.To) &&
+	ok := holds(c, RuleProof, r.Transaction.To != SystemAddress, "no writer in the receipt of a governance transaction", r.Transaction.To) &&
 		holds(c, RuleProof, named && q.Key == r.Transaction.From, "a governance transaction that names the sender as writer.transaction", order.Data) &&
 		holds(c, RuleProof, p.TxIndex < p.Header.TxCount, "writer.tx_index < writer.header.tx_count", p.TxIndex) &&
 		proves(c, "a writer.tx_proof that leads to tx_root", order.raw, p.TxIndex, p.Header.TxCount, p.TxProof, p.Header.TxRoot)
@@ -56,7 +56,7 @@ func (r *Rules) Organisation(receipt *Receipt) (string, error) {
 	from := receipt.Transaction.From
 	if receipt.Writer == nil {
 		for name, administrator := range r.Params.Organisations {
-			if administrator == from && receipt.Transaction.To != RegisterAddress {
+			if administrator == from && receipt.Transaction.To != SystemAddress {
 				return name, nil
 			}
 		}
@@ -65,7 +65,7 @@ func (r *Rules) Organisation(receipt *Receipt) (string, error) {
 	if r.Params.Organisations == nil { // there, anybody can record the text of an order
 		return "", Invalid(RuleProof, "a chain with organisations", r.Params.ChainID)
 	}
-	if r.Params.ByTurns() != (receipt.Writer.Header.Signature != Signature{}) {
+	if r.Params.HasSchedule() != (receipt.Writer.Header.Signature != Signature{}) {
 		return "", Invalid(RuleForm, "headers of a chain with consensus "+r.Params.Consensus, receipt.Writer.Header.Signature)
 	}
 	q, _ := requestIn(&receipt.Writer.Transaction)

@@ -32,7 +32,7 @@ func (v Validators) Check() error {
 		if _, err := a.Key(); err != nil {
 			return err
 		}
-		if a == RegisterAddress {
+		if a == SystemAddress {
 			return fmt.Errorf("%s is the system account, which nobody has the key of: remove it", a)
 		}
 		if power := v[a]; power == 0 || power > MaxPower {

@@ -47,7 +47,7 @@ type Writer struct {
 
 // Writer returns the organisation and state of the account's key.
 func (a Account) Writer() (w Writer) {
-	if a.Data == "" || a.Data[0] == '{' { // the register
+	if a.Data == "" || a.Data[0] == '{' { // the system account
 		return w
 	}
 	rest := a.Data
@@ -147,11 +147,11 @@ func (o *Overlay) CheckWriter(from Address, account Account) error {
 	if o.rules.Params.Organisations == nil {
 		return nil
 	}
-	if _, err := o.openRegister(); err != nil {
+	if _, err := o.openSystemAccount(); err != nil {
 		return err
 	}
 	w := account.Writer()
-	return w.Check(from, o.register.Organisations[w.Organisation] == "")
+	return w.Check(from, o.system.Organisations[w.Organisation] == "")
 }
 
 // Check is Overlay.CheckWriter for a key of a chain with organisations, if you know whether the
@@ -187,10 +187,10 @@ func (o *Overlay) checkSender(c *checker, t *Transaction, from Account) (ok bool
 	if o.rules.Params.Organisations == nil {
 		return true, nil
 	}
-	if _, err := o.openRegister(); err != nil {
+	if _, err := o.openSystemAccount(); err != nil {
 		return false, err
 	}
-	if t.To != RegisterAddress || o.register.Validators[t.From] == 0 {
+	if t.To != SystemAddress || o.system.Validators[t.From] == 0 {
 		err = o.CheckWriter(t.From, from) // it reads nothing more
 	}
 	return passes(c, RuleWriter, err, "a key of an organisation, or a governance transaction of a validator", t.From), nil

@@ -24,8 +24,8 @@ var writerViolations = []violation{
 	{chain.RuleWriter, invalidState, "a record of a validator", func(s fixture) error {
 		return withOrganisation(s).txs(bob, chain.Transaction{Data: "a record"})
 	}},
-	{chain.RuleRegister, invalidState, "a request for another chain", func(s fixture) error {
+	{chain.RuleSystemAccount, invalidState, "a request for another chain", func(s fixture) error {
 		order := chain.AddWriterOrder(s.rules.SignWriterRequest("north", dave.seed))
-		return withOrganisation(s).txs(alice, chain.Transaction{To: chain.RegisterAddress, Data: order})
+		return withOrganisation(s).txs(alice, chain.Transaction{To: chain.SystemAddress, Data: order})
 	}},
 }

@@ -16,15 +16,15 @@ var (
 		made: "mined", late: "mined too late",
 		paused: "mining paused", resumed: "mining resumed", failed: "mining failed",
 	}
-	messagesByTurns = messages{
+	scheduleMessages = messages{
 		made: "produced block", late: "produced a block too late",
 		paused: "not producing blocks", resumed: "producing blocks", failed: "cannot produce a block",
 	}
 )
 
 func (m *Miner) messages() messages {
-	if m.cfg.ByTurns {
-		return messagesByTurns
+	if m.cfg.HasSchedule {
+		return scheduleMessages
 	}
 	return messagesOfMining
 }
@@ -32,7 +32,7 @@ func (m *Miner) messages() messages {
 // logBlock logs a block that the ledger has accepted.
 func (m *Miner) logBlock(ctx context.Context, b *chain.Block, took time.Duration) {
 	attrs := []any{"height", b.Height, "hash", b.Hash}
-	if !m.cfg.ByTurns {
+	if !m.cfg.HasSchedule {
 		attrs = append(attrs, "nonce", b.Nonce, "difficulty", b.Difficulty)
 	}
 	attrs = append(attrs, "transactions", len(b.Transactions), "took", took)

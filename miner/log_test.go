@@ -10,7 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-func TestLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
+func TestLogOfAScheduleDoesNotSpeakOfMining(t *testing.T) {
 	for message, refusal := range map[string]error{
 		"produced block":            nil,
 		"produced a block too late": chain.ErrKnown,
@@ -21,7 +21,7 @@ func TestLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
 			w.refusal = refusal
 			policy := newBarrier("no peers")
 			cfg := Config{Sealer: &sleeper{takes: 300 * time.Millisecond}, Empty: true, Policy: policy}
-			cfg.ByTurns = true
+			cfg.HasSchedule = true
 			stop := start(t, w.miner(t, cfg))
 			synctest.Wait()
 			policy.set("")

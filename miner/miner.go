@@ -73,7 +73,7 @@ type Config struct {
 	// Needed reports whether to make a block without transactions although Empty is false. nil: never.
 	Needed func() bool
 
-	ByTurns bool // validators take turns, so the log does not speak of mining
+	HasSchedule bool // validators take turns, so the log does not speak of mining
 }
 
 // Idle is the Reason of a miner that makes no empty blocks and has no transactions.

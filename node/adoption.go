@@ -40,14 +40,14 @@ func (c adoptionChain) HasPending() (bool, error) {
 }
 
 func (c adoptionChain) HasOrder() (bool, error) {
-	register, err := chain.ReadRegister(c.n.store.Account)
+	system, err := chain.ReadSystemAccount(c.n.store.Account)
 	if err != nil {
 		return false, err
 	}
 	pool := c.n.ledger.Pool()
 	for _, id := range pool.IDs() {
 		e, found := pool.Get(id)
-		if found && e.Transaction.IsAdoption() && c.n.cfg.rules.CheckOrder(e.Transaction, register) == nil { // the pool checks only a sender's next order
+		if found && e.Transaction.IsAdoption() && c.n.cfg.rules.CheckOrder(e.Transaction, system) == nil { // the pool checks only a sender's next order
 			return true, nil
 		}
 	}

@@ -20,7 +20,7 @@ func TestOnlyAValidOrderInThePoolPreventsAWithdrawal(t *testing.T) {
 	submit := func(nonce uint64, signature chain.Signature) {
 		t.Helper()
 		order := chain.AdoptOrder(chain.PairRules, map[chain.Address]chain.Signature{self: signature})
-		tx, err := signer.Transaction(n.Rules(), chain.Transaction{To: chain.RegisterAddress, Nonce: nonce, Data: order}, key)
+		tx, err := signer.Transaction(n.Rules(), chain.Transaction{To: chain.SystemAddress, Nonce: nonce, Data: order}, key)
 		if err == nil {
 			err = n.SubmitTransaction(t.Context(), tx)
 		}

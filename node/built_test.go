@@ -33,7 +33,7 @@ func (b builder) text(limit int) string {
 }
 
 func (b builder) address() chain.Address {
-	return pick(b, "", "north", chain.Address(b.n.ID())+"1", chain.RegisterAddress)
+	return pick(b, "", "north", chain.Address(b.n.ID())+"1", chain.SystemAddress)
 }
 
 func (b builder) transaction() *chain.Transaction {

@@ -95,7 +95,7 @@ func (m *clockMonitor) madeByWrongClock(c Clock, due, next *chain.Header) bool {
 
 // newClockPaths returns nil on a chain without slots.
 func newClockPaths(n *Node) *clockpath.Finder {
-	if !n.cfg.Params.ByTurns() {
+	if !n.cfg.Params.HasSchedule() {
 		return nil
 	}
 	return clockpath.New(n.host, n.net, clockpath.Config{

@@ -45,8 +45,8 @@ func futureAdvice(n *Node, due *chain.Header) string {
 	last, ready := time.UnixMilli(int64(tip.Timestamp)), n.cfg.Now()
 	wait := ", the chain goes on by itself at " + recovery.TimeText(last)
 	validators := validatorsAt(n, due.Height)
-	makes := !params.ByTurns() || validators[n.key.address] > 0
-	if makes && params.ByTurns() {
+	makes := !params.HasSchedule() || validators[n.key.address] > 0
+	if makes && params.HasSchedule() {
 		slots := tip.Height - due.Height
 		if n.ledger.RulesVersion() == chain.PairRules { // Each slot then has room for two blocks.
 			slots = (slots + 1) / 2

@@ -165,11 +165,11 @@ func (a *Admission) removeIfDue(d *departure) error {
 		return nil
 	}
 	if d.Organisation != "" {
-		register, err := chain.ReadRegister(n.store.Account)
+		system, err := chain.ReadSystemAccount(n.store.Account)
 		if err != nil {
 			return fmt.Errorf("read the organisations: %w", err)
 		}
-		if key, known := register.Organisations[d.Organisation]; !known || key != "" {
+		if key, known := system.Organisations[d.Organisation]; !known || key != "" {
 			d.removedBy = 0
 			return nil
 		}

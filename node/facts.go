@@ -19,7 +19,7 @@ const maxWaiting = 1000
 // allFacts gathers what package health turns into checks and warnings.
 func (n *Node) allFacts() *health.Facts {
 	f := n.facts()
-	if n.cfg.Params.ByTurns() && n.ledger.Final().Validators[n.key.address] > 0 {
+	if n.cfg.Params.HasSchedule() && n.ledger.Final().Validators[n.key.address] > 0 {
 		f.Finality.LeftOut = n.inclusion.update(n)
 	}
 	return f

@@ -31,7 +31,7 @@ func TestNodeThatHasNotVotedLogsANewOrganisation(t *testing.T) {
 
 	rules := validator.Rules()
 	request := rules.SignWriterRequest("east", bytes.Repeat([]byte{8}, 32))
-	vote := rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.AdministratorOrder(request)}, endingtest.Key.Seed())
+	vote := rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: chain.AdministratorOrder(request)}, endingtest.Key.Seed())
 	if err := validator.SubmitTransaction(t.Context(), vote); err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func (c *chainLimits) current(n *Node) []health.Limit {
 		c.limits = append(c.limits, health.Limit{Name: health.LimitProof, Used: c.proofBytes, Max: chain.MaxReceiptBytes})
 	}
 	if params.Organisations != nil {
-		if r, err := chain.ReadRegister(n.store.Account); err == nil {
+		if r, err := chain.ReadSystemAccount(n.store.Account); err == nil {
 			c.limits = append(c.limits, health.Limit{Name: health.LimitOrganisations, Used: uint64(len(r.Organisations)), Max: chain.MaxOrganisations})
 		}
 	}

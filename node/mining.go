@@ -34,10 +34,10 @@ func (n *Node) assembleMiner() (err error) {
 	n.policy = &miningPolicy{conditions: &n.conditions, changed: make(chan struct{})}
 	sealer := cfg.Sealer
 	switch {
-	case cfg.Params.ByTurns() && n.payee != own:
+	case cfg.Params.HasSchedule() && n.payee != own:
 		return fmt.Errorf("miner address %s: on chain %q, %w %s", n.payee, cfg.Params.ChainID, nodeerr.ErrMinerAddress, own)
 	case sealer != nil:
-	case cfg.Params.ByTurns():
+	case cfg.Params.HasSchedule():
 		sealer = n.producer.Signer()
 	default:
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
@@ -53,7 +53,7 @@ func (n *Node) assembleMiner() (err error) {
 		Logger:  n.log,
 		Now:     cfg.Now,
 	}
-	config.ByTurns = cfg.Params.ByTurns()
+	config.HasSchedule = cfg.Params.HasSchedule()
 	n.miner, err = miner.New(n.producer, n.producer.Submit, config)
 	return err
 }

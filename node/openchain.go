@@ -24,7 +24,7 @@ func (a *Admission) shareGenesis(h host.Host) error {
 		return nil
 	}
 	answer := openchain.Answer{Genesis: cfg.rules.Params}
-	if cfg.Mine && !cfg.Params.ByTurns() {
+	if cfg.Mine && !cfg.Params.HasSchedule() {
 		answer.MaxHashrate = uint64(min(cfg.MaxHashrate, canonical.MaxInteger))
 	}
 	return openchain.Serve(h, answer)

@@ -22,7 +22,7 @@ func addresses(count int) map[chain.Address]uint64 {
 	return list
 }
 
-func byTurns(p *chain.Params) {
+func withSchedule(p *chain.Params) {
 	p.Consensus = "authority"
 	p.InitialDifficulty = 1
 	p.RetargetWindow = 0
@@ -30,7 +30,7 @@ func byTurns(p *chain.Params) {
 }
 
 func staked(p *chain.Params) {
-	byTurns(p)
+	withSchedule(p)
 	p.Consensus = "stake"
 	p.MinBond = 1
 	p.EpochBlocks = 8640
@@ -44,21 +44,21 @@ func TestBoundsAdmitUsualChainsAndNameTheCostlyField(t *testing.T) {
 		refused      string
 	}{
 		{mined, mined, ""},
-		{byTurns, byTurns, ""},
+		{withSchedule, withSchedule, ""},
 		{staked, staked, ""},
 		{mined, func(p *chain.Params) { p.BlockIntervalMS, p.InitialDifficulty = 5000, 30_000 }, ""}, // the cluster's miners
-		{byTurns, func(p *chain.Params) { p.BlockIntervalMS = 200 }, ""},                             // and its validators
+		{withSchedule, func(p *chain.Params) { p.BlockIntervalMS = 200 }, ""},                        // and its validators
 		{mined, func(p *chain.Params) { p.RetargetWindow = 0 }, ""},
 		{staked, func(p *chain.Params) { p.EpochBlocks, p.UnbondingBlocks = 100_000, 1_400_000 }, ""},
 		{mined, func(p *chain.Params) { p.Allocations = addresses(1000) }, ""},
 
 		{mined, func(p *chain.Params) { p.Allocations = addresses(3000) }, "size of its genesis file"},
 		{mined, func(p *chain.Params) { p.BlockIntervalMS = 499 }, "block_interval_ms is 499, below 500"},
-		{byTurns, func(p *chain.Params) { p.BlockIntervalMS = 199 }, "block_interval_ms"},
+		{withSchedule, func(p *chain.Params) { p.BlockIntervalMS = 199 }, "block_interval_ms"},
 		{mined, func(p *chain.Params) { p.RetargetWindow, p.InitialDifficulty = 0, 1<<24-1 }, "fixed initial_difficulty"},
 		{mined, func(p *chain.Params) { p.InitialDifficulty = 1 << 50 }, "initial_difficulty"},
 		{mined, func(p *chain.Params) { p.RetargetWindow = 1000 }, "retarget_window is 1000, above 60"},
-		{byTurns, func(p *chain.Params) { p.MaxBlockBytes = 8 << 20 }, "max_block_bytes"},
+		{withSchedule, func(p *chain.Params) { p.MaxBlockBytes = 8 << 20 }, "max_block_bytes"},
 		{mined, func(p *chain.Params) { p.Validators = addresses(33) }, "validators"},
 		{staked, func(p *chain.Params) { p.EpochBlocks = 1 }, "epoch_blocks"},
 		{staked, func(p *chain.Params) { p.UnbondingBlocks = 10_000_000 }, "unbonding_blocks"},

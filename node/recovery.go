@@ -25,7 +25,7 @@ func (d *Directory) MakeClockRecovery(ctx context.Context, waits func(until time
 	}
 	p := recovery.Producer{Address: key.address, Sealer: cfg.Sealer, Now: cfg.Now, Waits: waits}
 	switch {
-	case cfg.Params.ByTurns():
+	case cfg.Params.HasSchedule():
 		p.Sealer = &miner.Signer{Sign: key.Sign, Now: cfg.Now}
 	case p.Sealer == nil:
 		p.Sealer = miner.NewCPU(cfg.MinerThreads, 0)

@@ -146,7 +146,7 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 // power failure that tip may be old, so a node that makes blocks needs its votes as a witness.
 func (n *Node) hasAllOf(aside *store.Aside) bool {
 	validators := n.ledger.Final().Validators
-	makesBlocks := validators[n.key.address] > 0 || n.miner != nil && !n.cfg.Params.ByTurns()
+	makesBlocks := validators[n.key.address] > 0 || n.miner != nil && !n.cfg.Params.HasSchedule()
 	if makesBlocks && !n.hasVotes || n.lacksVotedBlock() != "" {
 		return false
 	}

@@ -20,13 +20,13 @@ func (n *Node) whyRemoved() string {
 	if n.cfg.Params.Organisations == nil || n.admission.isOpen() || n.admission.ownsGroup() {
 		return ""
 	}
-	register, err := chain.ReadRegister(n.store.Account)
+	system, err := chain.ReadSystemAccount(n.store.Account)
 	if err != nil {
 		return ""
 	}
 	_, name, _ := strings.Cut(n.cfg.Agent, " ")
 	own := cmp.Or(n.admission.founderOf(n.key.address), name)
-	if key, known := register.Organisations[own]; !known || key != "" {
+	if key, known := system.Organisations[own]; !known || key != "" {
 		return ""
 	}
 	if validators, err := chain.ReadValidators(n.store.Account); err != nil || validators[n.key.address] > 0 {

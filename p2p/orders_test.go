@@ -8,7 +8,7 @@ import (
 )
 
 func orderOf(rules *chain.Rules, nonce uint64) *chain.Transaction {
-	return rules.Sign(chain.Transaction{To: chain.RegisterAddress, Nonce: nonce}, make([]byte, 32))
+	return rules.Sign(chain.Transaction{To: chain.SystemAddress, Nonce: nonce}, make([]byte, 32))
 }
 
 func TestOrderLeavesTheOutboxFirst(t *testing.T) {

@@ -39,7 +39,7 @@ func (g *gossip) handleOrphan(ctx context.Context, from peer.ID, h *chain.Header
 // have already waited in checkHeaderAfterParent.
 func (g *gossip) mayWait(h *chain.Header) bool {
 	l := g.n.ledger
-	if !g.n.rules.Params.ByTurns() || g.n.hasPairs() || l.Final().Validators[h.Miner] == 0 {
+	if !g.n.rules.Params.HasSchedule() || g.n.hasPairs() || l.Final().Validators[h.Miner] == 0 {
 		return false
 	}
 	tip := l.Tip().Tip.Height

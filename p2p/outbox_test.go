@@ -13,7 +13,7 @@ func TestOutboxHoldsBackOnlyManyRelayedTransactions(t *testing.T) {
 	for i := range uint64(minHeld + 3) {
 		txs = append(txs, chain.NewTransaction(chain.Transaction{Nonce: i}))
 	}
-	order := []*chain.Transaction{chain.NewTransaction(chain.Transaction{To: chain.RegisterAddress})}
+	order := []*chain.Transaction{chain.NewTransaction(chain.Transaction{To: chain.SystemAddress})}
 	box, began := newOutbox(""), time.Now()
 	expect := func(when string, after time.Duration, want []*chain.Transaction) {
 		t.Helper()

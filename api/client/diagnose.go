@@ -164,7 +164,7 @@ type Stuck struct {
 }
 
 // Stuck returns why a transaction is still pending, if the last five blocks are above the height
-// since and have none of its key. On a chain by turns, five turns without a block count too,
+// since and have none of its key. On a chain with a schedule, five turns without a block count too,
 // because validators may make no empty blocks. Under rules 2, the blocks also have to span five
 // slots. Otherwise it returns nil.
 func (c *Client) Stuck(ctx context.Context, id chain.Hash, since uint64) (*Stuck, error) {
@@ -238,7 +238,7 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 	return stuck, nil
 }
 
-// isIdle reports whether a chain by turns makes no blocks although the pool is not empty.
+// isIdle reports whether a chain with a schedule makes no blocks although the pool is not empty.
 func (c *Client) isIdle(ctx context.Context, s *Status) bool {
 	if s.Consensus == "pow" || !s.hasNodes() || s.Final == nil || s.Final.Height != s.Height {
 		return false

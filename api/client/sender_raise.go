@@ -41,7 +41,7 @@ func (d *driver) raiseFees(ctx context.Context) error {
 // system account keeps its fee, because the chain may no longer accept such an order or bond when it is signed again.
 func (d *driver) mayRaiseFee(it *item) bool {
 	isContinued := it.once || it.resumed
-	return isContinued && it.want.To != chain.RegisterAddress && d.lacksNonce(it)
+	return isContinued && it.want.To != chain.SystemAddress && d.lacksNonce(it)
 }
 
 // lacksNonce reports whether an item is due to be submitted again, and its nonce is the node's next one or a later one.

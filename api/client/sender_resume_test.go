@@ -45,7 +45,7 @@ func TestResumeLooksForAPendingTransactionThatItWouldDisplace(t *testing.T) {
 
 func TestEachForwardedPaymentGetsOneWarning(t *testing.T) {
 	var txs []*chain.Transaction
-	for nonce, tx := range []chain.Transaction{{To: "shop", Amount: 3}, {Data: "a record"}, {To: chain.RegisterAddress}, {To: "shop", Amount: 4}} {
+	for nonce, tx := range []chain.Transaction{{To: "shop", Amount: 3}, {Data: "a record"}, {To: chain.SystemAddress}, {To: "shop", Amount: 4}} {
 		tx.Nonce = uint64(nonce)
 		txs = append(txs, chain.NewTransaction(tx))
 	}
@@ -61,7 +61,7 @@ func TestEachForwardedPaymentGetsOneWarning(t *testing.T) {
 
 func TestOnlyATransactionToTheSystemAccountKeepsItsFee(t *testing.T) {
 	d := &driver{account: &Account{}, status: &Status{}}
-	for to, want := range map[chain.Address]bool{"": true, "shop": true, chain.RegisterAddress: false} {
+	for to, want := range map[chain.Address]bool{"": true, "shop": true, chain.SystemAddress: false} {
 		tx := chain.Transaction{To: to}
 		it := &item{Sent: Sent{State: SendUnknown, Transaction: &tx}, want: tx, resumed: true}
 		if got := d.mayRaiseFee(it); got != want {

@@ -52,7 +52,7 @@ func (c *Client) checkAdmitted(ctx context.Context, key chain.Address) error {
 // nonces stay unused, so settle would never decide them. A validator may send orders with any key.
 func (d *driver) settleRevoked(ctx context.Context) error {
 	dropped := d.filter(func(it *item) bool {
-		return it.inFlight() && it.Transaction.Nonce >= d.account.NextNonce && it.want.To != chain.RegisterAddress
+		return it.inFlight() && it.Transaction.Nonce >= d.account.NextNonce && it.want.To != chain.SystemAddress
 	})
 	if d.account.Organisation == "" || len(dropped) == 0 || d.status.Ended != nil {
 		d.revokedBy = 0
@@ -85,7 +85,7 @@ func (d *driver) settleRevoked(ctx context.Context) error {
 // key. It leaves orders, and the items that SendOptions.Once may still find in the chain.
 func (d *driver) refuseUnsigned(why error) {
 	for _, it := range d.filter((*item).unsigned) {
-		if it.want.To != chain.RegisterAddress && (!it.once || it.subject == "" || it.compared) {
+		if it.want.To != chain.SystemAddress && (!it.once || it.subject == "" || it.compared) {
 			d.refuse(it, why)
 		}
 	}

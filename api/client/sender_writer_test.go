@@ -52,7 +52,7 @@ func startWithWriter(t *testing.T) (c *client.Client, rules *chain.Rules, admin,
 
 func sendOrder(t *testing.T, s *client.Sender, data string) {
 	t.Helper()
-	if _, err := s.Send(t.Context(), client.SendOptions{}, chain.Transaction{To: chain.RegisterAddress, Data: data}); err != nil {
+	if _, err := s.Send(t.Context(), client.SendOptions{}, chain.Transaction{To: chain.SystemAddress, Data: data}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -23,7 +23,7 @@ func TestHistoryShowsEachChangeOfTheBalance(t *testing.T) {
 	n := openNode(t, cfg)
 	n.run()
 	n.send(1, chain.Transaction{To: me, Amount: 500, Fee: 2})
-	n.receipt(n.send(1, chain.Transaction{To: chain.RegisterAddress, Amount: 100, Fee: 1}).ID())
+	n.receipt(n.send(1, chain.Transaction{To: chain.SystemAddress, Amount: 100, Fee: 1}).ID())
 	n.order(1, chain.UnbondOrder(60))
 	b.open(n.url + "/#/account/" + string(me))
 	b.await(`[...document.querySelectorAll('td[data-label="Coins"]')].map((td) => td.textContent).join(" ") === "+60 0 −101 −2"`)

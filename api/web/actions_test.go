@@ -115,8 +115,8 @@ func TestPayFromThePage(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("#coins .button")))
 	b.awaitText(`header [aria-current]`, "Pay")
 	b.awaitText("#nodecoins", "lp2pnode key import miner ")
-	b.view("#/account/" + string(chain.RegisterAddress))
-	b.awaitText("main", string(chain.RegisterAddress))
+	b.view("#/account/" + string(chain.SystemAddress))
+	b.awaitText("main", string(chain.SystemAddress))
 	if eval[bool](b, `document.querySelector('a[href^="#/pay/"]') !== null`) {
 		t.Error("the page of the system account offers to pay it")
 	}
@@ -139,7 +139,7 @@ func TestPayFromThePage(t *testing.T) {
 	b.paste("#to", "…"+string(bob[44:]))
 	fill("250")
 	b.awaitText(".pay .error", "A payment needs the receiver’s full address.")
-	b.paste("#to", string(chain.RegisterAddress))
+	b.paste("#to", string(chain.SystemAddress))
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.awaitText(".pay .error", "This is the system account")
 	b.paste("#to", string(bob))

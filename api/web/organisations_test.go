@@ -52,7 +52,7 @@ func validatorConfig(t testing.TB, name string) (node.Config, chain.Address) {
 	return cfg, me
 }
 
-// consortiumParams returns a chain by turns with two organisations, which still needs its validators.
+// consortiumParams returns a chain with a schedule and two organisations, which still needs its validators.
 func consortiumParams() chain.Params {
 	address := func(seed byte) chain.Address { _, a := keyOf(seed); return a }
 	p := params()
@@ -62,7 +62,7 @@ func consortiumParams() chain.Params {
 	return p
 }
 
-// newConsortium starts a node that makes all blocks final, on a chain by turns with two organisations.
+// newConsortium starts a node that makes all blocks final, on a chain with a schedule and two organisations.
 func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 	t.Helper()
 	cfg, me := validatorConfig(t, "one")
@@ -83,7 +83,7 @@ func seedOf(key byte) []byte { return bytes.Repeat([]byte{key}, ed25519.SeedSize
 
 func (n *liveNode) order(seed byte, data string) *chain.Transaction {
 	n.t.Helper()
-	return n.send(seed, chain.Transaction{To: chain.RegisterAddress, Data: data})
+	return n.send(seed, chain.Transaction{To: chain.SystemAddress, Data: data})
 }
 
 // receipt waits for the receipt of a transaction.

@@ -45,7 +45,7 @@ func (z zeroFeeLimits) limitsRecords() bool { return z.records && z.rate < maxZe
 // usedBy returns the bytes of a block that count against the budget.
 func (z zeroFeeLimits) usedBy(b *chain.Block) (sum uint64) {
 	for _, t := range b.Transactions {
-		if z.records && t.To != chain.RegisterAddress || !z.records && t.Fee == 0 {
+		if z.records && t.To != chain.SystemAddress || !z.records && t.Fee == 0 {
 			sum += uint64(len(t.Raw()))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (w *world) draftSize(after time.Duration) int {
 	w.t.Helper()
 	ann, p := addressOf(w.rules, "ann"), w.rules.Params
-	slot, _ := p.NextTurn(p.Validators, ann, p.Timestamp)
+	slot, _ := p.NextSlot(p.Validators, ann, p.Timestamp)
 	w.now = time.UnixMilli(int64(slot)).Add(after)
 	b, _, err := w.ledger.DraftAt(ann, "", w.now)
 	if err != nil || b.Timestamp != slot {
@@ -22,7 +22,7 @@ func (w *world) draftSize(after time.Duration) int {
 }
 
 func TestDraftIsFullOnlyOnceItsSlotBegins(t *testing.T) {
-	w, _ := newTurns(t)
+	w, _ := newSchedule(t)
 	w.mustSubmit(w.records("alice", 0, 20, 10)...)
 	if got := w.draftSize(-time.Millisecond); got < 1 || got > 4 {
 		t.Errorf("before the slot: want 1 to 4 transactions, got %d", got)
@@ -33,7 +33,7 @@ func TestDraftIsFullOnlyOnceItsSlotBegins(t *testing.T) {
 }
 
 func TestDraftIsNotEmptyWhileALargeTransactionWaits(t *testing.T) {
-	w, _ := newTurns(t)
+	w, _ := newSchedule(t)
 	escaped := strings.Repeat("\x01", 2000) // each takes six bytes in a block
 	w.mustSubmit(w.rules.Sign(chain.Transaction{Fee: 500, Data: escaped}, key("alice")))
 	if got := w.draftSize(-time.Millisecond); got != 1 {

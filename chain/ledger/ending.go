@@ -14,7 +14,7 @@ import (
 
 // WouldEnd reports whether a decision for a stored block would be the last one of the ledger. Without mu.
 func (f *Finality) WouldEnd(c chain.Cursor) bool {
-	after, err := f.turnsAfter(c)
+	after, err := f.scheduleAfter(c)
 	return err == nil && ending.HasEnded(after.validators)
 }
 

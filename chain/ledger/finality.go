@@ -22,17 +22,17 @@ var ErrConflict = errors.New("decisions of the validators conflict")
 // Below, mu is the lock of the ledger.
 type Finality struct {
 	ledger    *Ledger
-	turns     lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
-	conflict  atomic.Pointer[error]        // of decisions, or nil; written under mu
-	decisions []chain.Handover             // whose blocks are not final yet, ascending; guarded by mu
+	schedules lru.Cache[chain.Hash, schedule] // after blocks that were executed, or that cannot change them
+	conflict  atomic.Pointer[error]           // of decisions, or nil; written under mu
+	decisions []chain.Handover                // whose blocks are not final yet, ascending; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
 	// that a quorum has notarized. Written under mu.
 	required atomic.Pointer[chain.Cursor]
 	trusted  trustedBlock // guarded by mu
 }
 
-// turns is what decides who may produce the children of a block.
-type turns struct {
+// schedule is what decides who may produce the children of a block.
+type schedule struct {
 	validators chain.Validators
 	version    uint64 // of the rules
 }
@@ -118,15 +118,15 @@ func (f *Finality) Validators() (chain.Cursor, chain.Validators, error) {
 	return tip.Tip.Cursor(), validators, err
 }
 
-// turnsAfter returns the turns after a block. The error matches chain.ErrUnknownParent if
+// scheduleAfter returns the schedule after a block. The error matches chain.ErrUnknownParent if
 // they are not known because the block is not stored yet. Without mu.
-func (f *Finality) turnsAfter(c chain.Cursor) (turns, error) {
-	if t, ok := f.turns.Get(c.Hash); ok {
+func (f *Finality) scheduleAfter(c chain.Cursor) (schedule, error) {
+	if t, ok := f.schedules.Get(c.Hash); ok {
 		return t, nil
 	}
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	t, err := f.turnsAfterLocked(c)
+	t, err := f.scheduleAfterLocked(c)
 	if errors.Is(err, store.ErrNotFound) {
 		return t, fmt.Errorf("%w %s", chain.ErrUnknownParent, c.Hash)
 	}
@@ -135,26 +135,26 @@ func (f *Finality) turnsAfter(c chain.Cursor) (turns, error) {
 
 // validatorsAfterLocked returns the validators after a stored block. With mu held.
 func (f *Finality) validatorsAfterLocked(c chain.Cursor) (chain.Validators, error) {
-	t, err := f.turnsAfterLocked(c)
+	t, err := f.scheduleAfterLocked(c)
 	return t.validators, err
 }
 
-// turnsAfterLocked returns the turns after a stored block. With mu held.
-func (f *Finality) turnsAfterLocked(c chain.Cursor) (turns, error) {
-	if t, ok := f.turns.Get(c.Hash); ok {
+// scheduleAfterLocked returns the schedule after a stored block. With mu held.
+func (f *Finality) scheduleAfterLocked(c chain.Cursor) (schedule, error) {
+	if t, ok := f.schedules.Get(c.Hash); ok {
 		return t, nil
 	}
 	_, accounts, err := f.ledger.reorgTo(c, nil)
 	if err != nil {
-		return turns{}, err
+		return schedule{}, err
 	}
 	validators, err := chain.ReadValidators(accounts.get)
 	version, versionErr := f.ledger.rules.ReadRulesVersion(accounts.get)
 	if err := errors.Join(err, versionErr); err != nil {
-		return turns{}, fmt.Errorf("validators after block %d: %w", c.Height, err)
+		return schedule{}, fmt.Errorf("validators after block %d: %w", c.Height, err)
 	}
-	f.turns.Add(c.Hash, turns{validators, version})
-	return turns{validators, version}, nil
+	f.schedules.Add(c.Hash, schedule{validators, version})
+	return schedule{validators, version}, nil
 }
 
 // Finalize makes the blocks of valid decisions final, in ascending order. It moves to the best

@@ -53,7 +53,7 @@ func (w *world) requireImport(e export, original *world) {
 }
 
 func (w *world) proposal(from string, nonce uint64, validator string, power uint64) *chain.Transaction {
-	return w.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Nonce: nonce, Data: chain.ProposeOrder(addressOf(w.rules, validator), power)}, key(from))
+	return w.rules.Sign(chain.Transaction{To: chain.SystemAddress, Nonce: nonce, Data: chain.ProposeOrder(addressOf(w.rules, validator), power)}, key(from))
 }
 
 // handedOver returns the chain g─a─b─c─d─e. Carol joins alice in a, a recovery at c leaves her

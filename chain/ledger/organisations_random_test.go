@@ -34,7 +34,7 @@ type orderTree struct {
 func (w *orderTree) randomTransaction(height uint64) (chain.Transaction, string) {
 	pick := func(from []string) string { return from[w.rng.IntN(len(from))] }
 	name, target, from := pick(randomNames), pick(randomKeys), pick(randomKeys)
-	t := chain.Transaction{To: chain.RegisterAddress}
+	t := chain.Transaction{To: chain.SystemAddress}
 	switch kind := w.rng.IntN(12); {
 	case kind < 3:
 		t.Data = chain.AddWriterOrder(w.rules.SignWriterRequest(name, key(target)))
@@ -84,7 +84,7 @@ func (w *orderTree) growRandom(name, parent string) {
 
 // snapshot returns all that a store says about organisations.
 func (w *orderTree) snapshot(st *store.Store) (all []any) {
-	for _, a := range append(slices.Sorted(maps.Values(w.address)), chain.RegisterAddress) {
+	for _, a := range append(slices.Sorted(maps.Values(w.address)), chain.SystemAddress) {
 		got, err := st.Account(a)
 		if want := w.accounts[w.names[w.ledger.Tip().Tip.Hash]][a]; err != nil || got != want {
 			w.t.Fatalf("account %s: got %+v and %v, want %+v", a, got, err, want)
@@ -111,7 +111,7 @@ func (w *orderTree) requireNames() {
 				w.t.Fatal(err)
 			}
 			want := w.accounts[tip][tx.From].Writer().Organisation
-			if tx.To == chain.RegisterAddress {
+			if tx.To == chain.SystemAddress {
 				want = ""
 			}
 			v := record.Verify(receipt.Canonical(), record.Options{Genesis: w.rules, Trust: &receipt.Tip.Hash})

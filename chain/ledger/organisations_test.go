@@ -32,7 +32,7 @@ func newConsortium(t testing.TB, validators ...string) *world {
 }
 
 func (w *world) order(from string, nonce uint64, data string) *chain.Transaction {
-	return w.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Nonce: nonce, Data: data}, key(from))
+	return w.rules.Sign(chain.Transaction{To: chain.SystemAddress, Nonce: nonce, Data: data}, key(from))
 }
 
 func (w *world) addWriter(organisation string, nonce uint64, writer string) *chain.Transaction {

@@ -43,7 +43,7 @@ func (c *pace) noteProducer(miner chain.Address, v chain.Validators) {
 // patience returns how long the producers after a block wait for each one before them. It is 0 if
 // a slot is long enough.
 func patience(p *chain.Params, tip *chain.Header) time.Duration {
-	if d := min(time.Duration(tip.TxCount)*patiencePerTransaction, maxPatience); p.ByTurns() && d > p.BlockInterval() {
+	if d := min(time.Duration(tip.TxCount)*patiencePerTransaction, maxPatience); p.HasSchedule() && d > p.BlockInterval() {
 		return d
 	}
 	return 0
@@ -84,7 +84,7 @@ func (c *pace) earliest(p *chain.Params, v chain.Validators, tip *chain.Header, 
 func (l *Ledger) notePace(old *chain.Header, batch *store.Batch) {
 	c, p := &l.templates.pace, &l.rules.Params
 	if len(batch.Apply) > 0 && len(batch.Revert) == 0 && patience(p, old) > 0 {
-		if t, known := l.finality.turns.Get(old.Hash); known {
+		if t, known := l.finality.schedules.Get(old.Hash); known {
 			for _, skipped := range c.before(p, t.validators, old, batch.Apply[0].Block.Miner) {
 				c.absent[skipped] = true
 			}
@@ -93,7 +93,7 @@ func (l *Ledger) notePace(old *chain.Header, batch *store.Batch) {
 	for _, b := range batch.Put {
 		delete(c.absent, b.Block.Miner)
 	}
-	if p.ByTurns() && l.RulesVersion() != chain.PairRules {
+	if p.HasSchedule() && l.RulesVersion() != chain.PairRules {
 		for _, a := range batch.Apply {
 			c.noteProducer(a.Block.Miner, l.Final().Validators)
 		}

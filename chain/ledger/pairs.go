@@ -56,7 +56,7 @@ func (f *Finality) Candidate() (chain.Cursor, chain.Validators, error) {
 // can then add both blocks with one sync of the disk. If first has an order, the result is false, because the
 // validators may change: the second block then comes from the next Template.
 func (l *Ledger) SecondHalf(first *chain.Block) (chain.Header, bool) {
-	turns, known := l.finality.turnsKeptBy(first)
+	schedule, known := l.finality.scheduleKeptBy(first)
 	if !known || !l.pairTip(&first.Header).IsHalf() {
 		return chain.Header{}, false
 	}
@@ -66,14 +66,14 @@ func (l *Ledger) SecondHalf(first *chain.Block) (chain.Header, bool) {
 	}
 	after := parent.Extend(&first.Header)
 	second := after.NextHeader(first.Miner, first.Data, first.Timestamp+1)
-	return second, l.rules.VerifyTurn(turns.version, turns.validators, &second) == nil
+	return second, l.rules.VerifySchedule(schedule.version, schedule.validators, &second) == nil
 }
 
-// turnsKeptBy returns the turns after a block under chain.PairRules without executing it, if it cannot change them.
-func (f *Finality) turnsKeptBy(b *chain.Block) (turns, bool) {
-	before, known := f.turns.Get(b.PrevHash)
+// scheduleKeptBy returns the schedule after a block under chain.PairRules without executing it, if it cannot change them.
+func (f *Finality) scheduleKeptBy(b *chain.Block) (schedule, bool) {
+	before, known := f.schedules.Get(b.PrevHash)
 	if !known || before.version != chain.PairRules {
-		return turns{}, false
+		return schedule{}, false
 	}
 	_, recovered := f.ledger.rules.Recoveries[b.Hash]
 	return before, !recovered && !slices.ContainsFunc(b.Transactions, isOrder)
@@ -87,7 +87,7 @@ func (l *Ledger) notePairs(batch *store.Batch) {
 	}
 	for _, a := range batch.Apply {
 		var owner chain.Address
-		if before, known := l.finality.turns.Get(a.Block.PrevHash); known && before.version == chain.PairRules {
+		if before, known := l.finality.schedules.Get(a.Block.PrevHash); known && before.version == chain.PairRules {
 			owner = before.validators.PairOwner(a.Block.Height)
 		}
 		policy.Applied(&a.Block.Header, uint64(len(a.Block.Raw())), owner, now)
@@ -109,8 +109,8 @@ func (f *Finality) setRequired(c chain.Cursor) {
 	}
 }
 
-// nextPairTurn asks the policy for a validator's next block. With mu held.
-func (t *templates) nextPairTurn(v chain.Validators, miner chain.Address, tip *chain.Header, now uint64) (pairs.Turn, bool, error) {
+// planPairBlock asks the policy for a validator's next block. With mu held.
+func (t *templates) planPairBlock(v chain.Validators, miner chain.Address, tip *chain.Header, now uint64) (pairs.Plan, bool, error) {
 	l := t.ledger
 	pool := pairs.Pool{Bytes: l.txs.pool.Bytes()}
 	pool.Oldest, pool.Includable = l.txs.pool.WaitingSince()
@@ -120,7 +120,7 @@ func (t *templates) nextPairTurn(v chain.Validators, miner chain.Address, tip *c
 			txs, err = t.includable(miner, tip, now, int(l.rules.Params.MaxBlockBytes))
 		}
 		if err != nil {
-			return pairs.Turn{}, false, err
+			return pairs.Plan{}, false, err
 		}
 		pool.Includable = len(txs) > 0
 	}
@@ -128,15 +128,15 @@ func (t *templates) nextPairTurn(v chain.Validators, miner chain.Address, tip *c
 	if t.pairs.IsPaced(&view) {
 		txs, err := t.includable(miner, tip, now, int(l.rules.Params.MaxBlockBytes))
 		if err != nil {
-			return pairs.Turn{}, false, err
+			return pairs.Plan{}, false, err
 		}
 		if t.isUrgent(txs) {
 			t.pairs.Hurry(view.Now)
 		}
 	}
 	t.paced = t.pairs.IsPaced(&view)
-	turn, ok := t.pairs.Next(view)
-	return turn, ok, nil
+	plan, ok := t.pairs.Next(view)
+	return plan, ok, nil
 }
 
 // isUrgent reports whether a block with these transactions must not wait for the pace. What the pool holds beyond
@@ -158,7 +158,7 @@ func (t *templates) isBacklog(bytes uint64) bool {
 	return 2*bytes >= t.ledger.rules.Params.MaxBlockBytes
 }
 
-func isOrder(t *chain.Transaction) bool { return t.To == chain.RegisterAddress }
+func isOrder(t *chain.Transaction) bool { return t.To == chain.SystemAddress }
 
 // MaxPace returns the longest Config.Pace for a chain.
 func MaxPace(p *chain.Params) time.Duration { return pairs.MaxPaceSlots * p.BlockInterval() }

@@ -24,7 +24,7 @@ func newAdoptedOn(t *testing.T, disk vfs.FS) *world {
 	if _, err := w.ledger.AddBlocks(chain.Source{}, w.signed("early", "g", 1)); !errors.Is(err, chain.ErrInvalid) {
 		t.Fatalf("want a block between slots to be invalid before the order, got %v", err)
 	}
-	w.connect(w.signed("order", "g", 1000, w.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: order}, key("ann"))))
+	w.connect(w.signed("order", "g", 1000, w.rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: order}, key("ann"))))
 	return w
 }
 

@@ -421,11 +421,11 @@ func newElection(t *testing.T) *world {
 // propose signs an order to give somebody a power.
 func (w *world) propose(from string, nonce, fee uint64, validator string, power uint64) *chain.Transaction {
 	return w.rules.Sign(chain.Transaction{
-		To: chain.RegisterAddress, Nonce: nonce, Fee: fee, Data: chain.ProposeOrder(addressOf(w.rules, validator), power),
+		To: chain.SystemAddress, Nonce: nonce, Fee: fee, Data: chain.ProposeOrder(addressOf(w.rules, validator), power),
 	}, key(from))
 }
 
-// requireRefusal fails unless tx left the pool because the register refuses it.
+// requireRefusal fails unless tx left the pool because the system account refuses it.
 func (w *world) requireRefusal(tx *chain.Transaction, why string) {
 	w.t.Helper()
 	s, err := w.ledger.Transactions().Status(tx.ID())
@@ -479,7 +479,7 @@ func TestPoolRefusesOrdersThatCannotBeExecuted(t *testing.T) {
 	} {
 		err := w.submit(fromPeer, tx)
 		broken, _ := errors.AsType[*chain.RuleError](err)
-		if broken == nil || broken.Rule != chain.RuleRegister || !errors.Is(err, chain.ErrInvalidState) || !strings.Contains(broken.Want, why) {
+		if broken == nil || broken.Rule != chain.RuleSystemAccount || !errors.Is(err, chain.ErrInvalidState) || !strings.Contains(broken.Want, why) {
 			t.Fatalf("want an error with %q, got %v", why, err)
 		}
 		results, err := w.ledger.Explain(tx.Raw())
@@ -499,7 +499,7 @@ func TestPoolRefusesOrdersThatCannotBeExecuted(t *testing.T) {
 	}
 }
 
-// TestRevertedOrdersAreCheckedAgain puts bob's order back into the pool after the register has
+// TestRevertedOrdersAreCheckedAgain puts bob's order back into the pool after the system account has
 // changed without it.
 func TestRevertedOrdersAreCheckedAgain(t *testing.T) {
 	w := newElection(t)

@@ -70,7 +70,7 @@ func TestReceiptLeadsToTheNextFinalBlock(t *testing.T) {
 	w := newValidated(t, vfs.NewMem())
 	alice, carol := addressOf(w.rules, "alice"), addressOf(w.rules, "carol")
 	first, change, last := w.pay("alice", "bob", 0, 1),
-		w.rules.Sign(chain.Transaction{Nonce: 1, To: chain.RegisterAddress, Data: chain.ProposeOrder(carol, 1)}, key("alice")),
+		w.rules.Sign(chain.Transaction{Nonce: 1, To: chain.SystemAddress, Data: chain.ProposeOrder(carol, 1)}, key("alice")),
 		w.pay("alice", "bob", 2, 1)
 	w.draw("g─a─b─c─d─e", map[string][]*chain.Transaction{"a": {first}, "b": {change}, "d": {last}})
 	if _, err := w.fetch("a", "b", "c", "d", "e"); err != nil {

@@ -133,7 +133,7 @@ func proveBlock(s store.Snapshot, height, later uint64) ([]merkle.Hash, error) {
 // receipt has none (protocol §12.12).
 func proveWriter(s store.Snapshot, b *chain.Block, t *chain.Transaction) (*chain.WriterProof, error) {
 	w, err := s.Writer(t.From)
-	if err != nil || w.Added == 0 || t.To == chain.RegisterAddress {
+	if err != nil || w.Added == 0 || t.To == chain.SystemAddress {
 		return nil, err
 	}
 	if w.Added == b.Height {

@@ -113,7 +113,7 @@ func (f *Finality) adopt(r chain.Recovery) {
 	recoveries[r.Block] = r
 	f.ledger.rules.Recoveries = recoveries
 	f.conflict.Store(nil)
-	f.turns.Purge()
+	f.schedules.Purge()
 }
 
 // tryRecovery returns an error if the block of a recovery does not descend from the last final

@@ -62,7 +62,7 @@ func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*c
 // DraftAt is TemplateAt for a miner that asks for a new template when its slot begins, as miner.Signer
 // makes it do. Before that slot, the block has only the first few transactions, which costs much less.
 func (l *Ledger) DraftAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
-	if !l.rules.Params.ByTurns() {
+	if !l.rules.Params.HasSchedule() {
 		return l.template(miner, note, now, ownTemplate)
 	}
 	return l.template(miner, note, now, ownDraft)
@@ -76,7 +76,7 @@ func (l *Ledger) ExternalTemplate(miner chain.Address, note string) (*chain.Bloc
 }
 
 func (l *Ledger) template(miner chain.Address, note string, now time.Time, kind templateKind) (*chain.Block, <-chan struct{}, error) {
-	if miner == "" && !l.rules.Params.ByTurns() {
+	if miner == "" && !l.rules.Params.HasSchedule() {
 		return nil, nil, errors.New("the miner of a template is empty: pass the address that gets the reward, such as the node's id")
 	}
 	if err := l.templates.initZeroFeeBudget(); err != nil {
@@ -89,26 +89,26 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, kind 
 	}
 	tip := l.Tip()
 	least := tip.Tip.Timestamp + 1
-	if l.rules.Params.ByTurns() { // The signer waits for its timestamp, whereas an error would pause it for a second.
+	if l.rules.Params.HasSchedule() { // The signer waits for its timestamp, whereas an error would pause it for a second.
 		least = tip.Tip.Timestamp
 	}
 	if l.verifier.checkClock(&chain.Header{Timestamp: least}) != nil {
 		return nil, nil, fmt.Errorf("%w: the tip, block %d, has the timestamp %s", chain.ErrFuture, tip.Tip.Height, time.UnixMilli(int64(tip.Tip.Timestamp)).UTC().Format(time.RFC3339))
 	}
-	turn, err := l.templates.nextTurn(miner, &tip.Tip, uint64(now.UnixMilli()))
+	plan, err := l.templates.planBlock(miner, &tip.Tip, uint64(now.UnixMilli()))
 	if err != nil {
 		return nil, nil, err
 	}
-	h := tip.NextHeader(miner, note, turn.Timestamp)
-	if turn.Empty {
+	h := tip.NextHeader(miner, note, plan.Timestamp)
+	if plan.Empty {
 		return chain.NewBlock(h, nil), l.templates.stale.wait(), nil
 	}
 	space := int(l.rules.Params.MaxBlockBytes) - len(chain.NewBlock(h, nil).Raw()) - minedBytes
-	if l.rules.Params.ByTurns() {
+	if l.rules.Params.HasSchedule() {
 		space += minedBytes - signedBytes
 	}
 	var txs []*chain.Transaction
-	if kind == ownDraft && turn.Timestamp > uint64(now.UnixMilli()) {
+	if kind == ownDraft && plan.Timestamp > uint64(now.UnixMilli()) {
 		txs, err = l.templates.choose(&h, min(space, draftBytes))
 	}
 	if len(txs) == 0 { // an empty draft would make the miner rest, although a larger transaction may wait
@@ -152,34 +152,34 @@ func (t *templates) choose(h *chain.Header, space int) ([]*chain.Transaction, er
 	}
 }
 
-// nextTurn plans a miner's next block on the tip. With mu held.
-func (t *templates) nextTurn(miner chain.Address, tip *chain.Header, now uint64) (pairs.Turn, error) {
+// planBlock plans a miner's next block on the tip. With mu held.
+func (t *templates) planBlock(miner chain.Address, tip *chain.Header, now uint64) (pairs.Plan, error) {
 	p := &t.ledger.rules.Params
-	if !p.ByTurns() {
-		return pairs.Turn{Timestamp: max(now, tip.Timestamp+1)}, nil
+	if !p.HasSchedule() {
+		return pairs.Plan{Timestamp: max(now, tip.Timestamp+1)}, nil
 	}
-	after, err := t.ledger.finality.turnsAfterLocked(tip.Cursor())
+	after, err := t.ledger.finality.scheduleAfterLocked(tip.Cursor())
 	if err != nil {
-		return pairs.Turn{}, err
+		return pairs.Plan{}, err
 	}
-	var next pairs.Turn
+	var next pairs.Plan
 	var ok bool
 	if after.version == chain.PairRules {
-		next, ok, err = t.nextPairTurn(after.validators, miner, tip, now)
+		next, ok, err = t.planPairBlock(after.validators, miner, tip, now)
 	} else {
-		next.Timestamp, ok = p.NextTurn(after.validators, miner, t.pace.earliest(p, after.validators, tip, miner, now, t.ledger.now()))
+		next.Timestamp, ok = p.NextSlot(after.validators, miner, t.pace.earliest(p, after.validators, tip, miner, now, t.ledger.now()))
 	}
 	if err == nil && !ok {
-		err = noTurnError{miner}
+		err = noSlotError{miner}
 	}
 	return next, err
 }
 
-// noTurnError matches chain.ErrPolicy. Users read its text as the reason why a node makes no blocks.
-type noTurnError struct{ miner chain.Address }
+// noSlotError matches chain.ErrPolicy. Users read its text as the reason why a node makes no blocks.
+type noSlotError struct{ miner chain.Address }
 
-func (e noTurnError) Error() string {
+func (e noSlotError) Error() string {
 	return fmt.Sprintf("only validators make blocks on this chain, and %s is not one", e.miner)
 }
 
-func (noTurnError) Unwrap() error { return chain.ErrPolicy }
+func (noSlotError) Unwrap() error { return chain.ErrPolicy }

@@ -10,7 +10,7 @@ import (
 )
 
 // BenchmarkWriters compares a chain with 10,000 writers and one with ten. Both get the same number
-// of blocks by turns. It measures from the pool to the stored block, after the sender's signature.
+// of blocks by a schedule. It measures from the pool to the stored block, after the sender's signature.
 func BenchmarkWriters(b *testing.B) {
 	const perBlock = 200
 	type side struct {

@@ -23,7 +23,7 @@ func TestAppendingEqualsOrderingAgain(t *testing.T) {
 		case 1:
 			tx.Nonce, tx.Fee = random.Uint64N(tx.Nonce+1), 100 // a replacement
 		case 2:
-			tx.To = chain.RegisterAddress
+			tx.To = chain.SystemAddress
 		}
 		if _, err := p.Add(chain.NewTransaction(tx), gossip(string(rune('a'+random.IntN(3)))), rich(0), start); err != nil {
 			continue

@@ -114,10 +114,10 @@ func (p *Pool) drop(out []*entry, why Removal, keepAll bool, now time.Time) []*c
 
 // updateBacklog is updateAccounts for the backlog.
 func (p *Pool) updateBacklog(c netChange, now time.Time, result *TipUpdate) {
-	_, registerChanged := c.accounts[chain.RegisterAddress]
+	_, systemAccountChanged := c.accounts[chain.SystemAddress]
 	for a, q := range p.backlog.senders {
 		account, changed := c.accounts[a]
-		if changed || registerChanged {
+		if changed || systemAccountChanged {
 			q.refusal = nil
 		}
 		if !changed {

@@ -16,7 +16,7 @@ const (
 	RemovedReplaced RemovalReason = "replaced" // another transaction has its sender and nonce
 	RemovedExpired  RemovalReason = "expired"  // it waited too long
 	RemovedEvicted  RemovalReason = "evicted"  // the pool was full
-	RemovedInvalid  RemovalReason = "invalid"  // its sender's balance no longer pays for it, or the register no longer accepts it
+	RemovedInvalid  RemovalReason = "invalid"  // its sender's balance no longer pays for it, or the system account no longer accepts it
 	RemovedRevoked  RemovalReason = "revoked"  // its key was revoked, or its organisation removed
 )
 

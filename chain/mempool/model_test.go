@@ -78,7 +78,7 @@ func (m *model) draw(t *rapid.T) *chain.Transaction {
 		tx.Amount = uint64(rapid.IntRange(0, 60).Draw(t, "amount"))
 	}
 	if rapid.IntRange(0, 5).Draw(t, "order") == 5 {
-		tx.To = chain.RegisterAddress
+		tx.To = chain.SystemAddress
 	}
 	return m.disk.save(chain.NewTransaction(tx))
 }

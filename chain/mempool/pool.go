@@ -36,7 +36,7 @@ type Config struct {
 	MaxPerSender uint64 // transactions, and nonces from the account's next; 64
 	MinFee       uint64 // units for each 1,000 bytes begun; 0 accepts transactions without a fee
 
-	// CheckOrder returns why an order to the register cannot be executed at the tip, although
+	// CheckOrder returns why an order to the system account cannot be executed at the tip, although
 	// it is its sender's next transaction. It is nil on chains without validators.
 	CheckOrder func(*chain.Transaction) error
 	// IsValidator reports whether an address is a validator at the tip. If it or CheckOrder is
@@ -74,7 +74,7 @@ type Pool struct {
 	worst        queue[*sender]      // all, by the end of their list, worst first
 	worstZeroFee queue[*sender]      // those whose last transaction has no fee and no priority, worst first
 	ages         queue[*entry]       // oldest first
-	orders       map[*entry]struct{} // to the register, if there is one
+	orders       map[*entry]struct{} // to the system account, if there is one
 
 	minRate minFeeRate
 	removed lru.Cache[chain.Hash, Removal]

@@ -12,7 +12,7 @@ func acceptOrder(*chain.Transaction) error { return nil }
 func firstTwo(a chain.Address) bool { return a == senderAddress(0) || a == senderAddress(1) }
 
 func orderOf(sender int, nonce uint64) *chain.Transaction {
-	return chain.NewTransaction(chain.Transaction{From: senderAddress(sender), To: chain.RegisterAddress, Nonce: nonce})
+	return chain.NewTransaction(chain.Transaction{From: senderAddress(sender), To: chain.SystemAddress, Nonce: nonce})
 }
 
 func TestOnlyFourOrdersOfAValidatorNeedNoFee(t *testing.T) {

@@ -24,7 +24,7 @@ func (p *Pool) countShares(steps []Step, accounts map[chain.Address]chain.Accoun
 	s, sent := &p.shares, map[chain.Address]uint64{}
 	for _, step := range steps {
 		for _, tx := range step.Block.Transactions {
-			if !step.Revert && tx.To != chain.RegisterAddress {
+			if !step.Revert && tx.To != chain.SystemAddress {
 				sent[tx.From] += uint64(len(tx.Raw()))
 			}
 		}

@@ -127,7 +127,7 @@ func (t *template) earnedWith(tx *chain.Transaction) uint64 {
 // of some of them pay for the others.
 func (t *template) add(entries []*entry, paid, priority bool) (all bool, err error) {
 	for _, e := range entries {
-		if priority && (t.priority == 0 || t.space.OnlyOrdersPass && e.tx.To != chain.RegisterAddress) {
+		if priority && (t.priority == 0 || t.space.OnlyOrdersPass && e.tx.To != chain.SystemAddress) {
 			return false, nil
 		}
 		size := uint64(len(e.tx.Raw()))

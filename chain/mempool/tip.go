@@ -74,7 +74,7 @@ func sum(steps []Step) netChange {
 // the tip down, then the new ones upwards. It removes mined transactions, others with the
 // same nonces, and those that their sender's balance no longer pays for. It adds reverted
 // transactions that were not mined again and are still valid, whatever the minimum fee and
-// the limits per sender. Of orders, it removes those that the register no longer accepts.
+// the limits per sender. Of orders, it removes those that the system account no longer accepts.
 // It removes the transactions of revoked keys. Then it moves transactions from the backlog into memory.
 func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	p.mu.Lock()

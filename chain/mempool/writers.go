@@ -55,7 +55,7 @@ func (p *Pool) dropRevoked(c netChange, touched map[chain.Address]*sender, resul
 		return
 	}
 	senders := touched
-	if _, changed := c.accounts[chain.RegisterAddress]; changed || len(c.accounts) == 0 { // or after Restore
+	if _, changed := c.accounts[chain.SystemAddress]; changed || len(c.accounts) == 0 { // or after Restore
 		senders = p.senders
 	}
 	for _, s := range slices.Collect(maps.Values(senders)) {

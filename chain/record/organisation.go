@@ -23,7 +23,7 @@ func (r *report) checkOrganisation() {
 
 // lacksWriter reports whether a new receipt would name an organisation, although this one does not.
 func (r *report) lacksWriter() bool {
-	return r.rules.Params.Organisations != nil && r.receipt.Transaction.To != chain.RegisterAddress
+	return r.rules.Params.Organisations != nil && r.receipt.Transaction.To != chain.SystemAddress
 }
 
 // checkOrganisationProved notes that a proved receipt neither meets nor fails Options.Organisation.

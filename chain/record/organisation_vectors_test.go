@@ -62,7 +62,7 @@ func (s *script) write(height uint64, key byte, data string) place {
 }
 
 func (s *script) order(height uint64, key byte, data string) place {
-	return s.send(height, key, chain.RegisterAddress, data)
+	return s.send(height, key, chain.SystemAddress, data)
 }
 
 // add returns the text of the order that adds a key.
@@ -223,7 +223,7 @@ func (c *consortium) stolenVectors() []nameVector {
 	}
 }
 
-// unnamedChain has no organisations, so everybody can send the text of an order to the register.
+// unnamedChain has no organisations, so everybody can send the text of an order to the system account.
 func unnamedChain() nameChain {
 	const mined = "VALID by 15 Jan 2026 12:00:07 UTC"
 	s := newScript(params("unnamed", "pow"))

@@ -37,8 +37,8 @@ func withdrawnPayments() paymentVectors {
 	}{
 		{"a payment", chain.Transaction{To: address(stranger), Amount: 900}, payment},
 		{"a payment with a text", chain.Transaction{To: address(stranger), Amount: 5, Data: "for the tea"}, payment},
-		{"a bond", chain.Transaction{To: chain.RegisterAddress, Amount: 7}, order},
-		{"an unbonding", chain.Transaction{To: chain.RegisterAddress, Data: chain.UnbondOrder(7)}, order},
+		{"a bond", chain.Transaction{To: chain.SystemAddress, Amount: 7}, order},
+		{"an unbonding", chain.Transaction{To: chain.SystemAddress, Data: chain.UnbondOrder(7)}, order},
 		{"a text", chain.Transaction{Data: "for the tea"}, ""},
 	}
 	p := params("market", "authority")

@@ -64,7 +64,7 @@ func params(name, consensus string) chain.Params {
 		Allocations: map[chain.Address]uint64{}, BlockIntervalMS: 2000, ChainID: name, Consensus: consensus,
 		InitialDifficulty: 100, MaxBlockBytes: 100_000, MaxDataBytes: 4096, Timestamp: 1_768_478_400_500,
 	}
-	if p.ByTurns() {
+	if p.HasSchedule() {
 		p.InitialDifficulty, p.Validators = 1, chain.Validators{address(1): 1, address(2): 1, address(3): 1, address(4): 1}
 	}
 	return p
@@ -97,7 +97,7 @@ func branchOf(rules *chain.Rules, height uint64, contents ...[]*chain.Transactio
 			txs = contents[slot-1]
 		}
 		producer := byte(1)
-		for p.ByTurns() && address(producer) != p.Validators.Owner(slot) {
+		for p.HasSchedule() && address(producer) != p.Validators.Owner(slot) {
 			producer++
 		}
 		h := state.NextHeader(address(producer), "", p.SlotStart(slot))
@@ -105,7 +105,7 @@ func branchOf(rules *chain.Rules, height uint64, contents ...[]*chain.Transactio
 		for h.Hash = h.ComputeHash(); (chain.ProofOfWork{}).VerifySeal(&h) != nil; h.Hash = h.ComputeHash() {
 			h.Nonce++
 		}
-		if p.ByTurns() {
+		if p.HasSchedule() {
 			h.Sign(seed(producer))
 		}
 		b.blocks, state = append(b.blocks, chain.NewBlock(h, txs)), state.Extend(&h)

@@ -104,7 +104,7 @@ func (r *report) sayNotUndone(successor string) string {
 	switch r.receipt.Transaction.To {
 	case "":
 		return ""
-	case chain.RegisterAddress:
+	case chain.SystemAddress:
 		return " (" + successor + " does not undo a governance transaction or a payment to the system account)"
 	}
 	return " (" + successor + " does not undo a payment, so the coins stay paid)"

@@ -12,7 +12,7 @@ import (
 )
 
 // Release d2e1cd1 wrote format 3 with two differences: its undo rows list the accounts in
-// another order, and the register is an account like any other, without the length of its data.
+// another order, and the system account is an account like any other, without the length of its data.
 
 // sameMeaning reports whether got is another encoding of the value of a row.
 func sameMeaning(want row, got []byte) bool {
@@ -32,20 +32,20 @@ func sameMeaning(want row, got []byte) bool {
 	return false
 }
 
-// decodeLegacyDiff decodes an undo row of d2e1cd1 in which the register has received something.
+// decodeLegacyDiff decodes an undo row of d2e1cd1 in which the system account has received something.
 func decodeLegacyDiff(key, value []byte) (chain.Diff, bool) {
-	if !bytes.Contains(value, registerKey) {
+	if !bytes.Contains(value, systemKey) {
 		return nil, false
 	}
 	d, err := (&reader{rest: value, noData: true}).diff(key)
 	return d, err == nil && !slices.ContainsFunc(d, isMisread)
 }
 
-// isMisread reports whether a change of the register was decoded in the wrong layout. The
-// register never sends, and its data is a JSON object or empty.
+// isMisread reports whether a change of the system account was decoded in the wrong layout. The
+// system account never sends, and its data is a JSON object or empty.
 func isMisread(c chain.AccountChange) bool {
 	possible := func(a chain.Account) bool { return a.Nonce == 0 && (a.Data == "" || strings.HasPrefix(a.Data, "{")) }
-	return c.Address == chain.RegisterAddress && (!possible(c.Old) || !possible(c.New))
+	return c.Address == chain.SystemAddress && (!possible(c.Old) || !possible(c.New))
 }
 
 // isUnused reports whether the directory of a database has only what d2e1cd1 put there before

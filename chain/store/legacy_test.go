@@ -32,12 +32,12 @@ func TestUndoRowsVerifyInAnyOrder(t *testing.T) {
 	damage(t, s, "one change twice", &reversed, &row{reversed.key, legacyDiff(diff)})
 }
 
-func TestRegisterIsReadInBothLayouts(t *testing.T) {
+func TestSystemAccountIsReadInBothLayouts(t *testing.T) {
 	other := chain.AccountChange{Address: newToy(t, "toy").address(0), New: chain.Account{Balance: 7, Nonce: 1}}
 	key := hashKey(undoRow, chain.Hash{})
 	for amount := range uint64(200) {
-		register := chain.AccountChange{Address: chain.RegisterAddress, New: chain.Account{Balance: amount}}
-		for _, want := range []chain.Diff{{other, register}, {register, other}, {register, other, other}} {
+		system := chain.AccountChange{Address: chain.SystemAddress, New: chain.Account{Balance: amount}}
+		for _, want := range []chain.Diff{{other, system}, {system, other}, {system, other, other}} {
 			current, _ := encodeDiff(publicKeys{}, want)
 			for _, value := range [][]byte{current, legacyDiff(want)} {
 				if got, err := decodeDiff(key, value); err != nil || !slices.Equal(got, want) {
@@ -45,7 +45,7 @@ func TestRegisterIsReadInBothLayouts(t *testing.T) {
 				}
 			}
 		}
-		if !sameMeaning(row{accountKey(registerKey), encodeAccount(nil, registerKey, register.New)}, encodeAccount(nil, nil, register.New)) {
+		if !sameMeaning(row{accountKey(systemKey), encodeAccount(nil, systemKey, system.New)}, encodeAccount(nil, nil, system.New)) {
 			t.Fatalf("the account row with balance %d is not read", amount)
 		}
 	}

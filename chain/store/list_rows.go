@@ -36,7 +36,7 @@ func senderSum(a chain.Address) uint32 { return crc32.ChecksumIEEE([]byte(a)) }
 // appendListEntry appends the entry of a transaction, unless it is an order or has no data. r is
 // what record.ParseWithSubject returns for it.
 func appendListEntry(list []byte, t *chain.Transaction, r record.Record, organisation string, index int) []byte {
-	if t.Data == "" || t.To == chain.RegisterAddress {
+	if t.Data == "" || t.To == chain.SystemAddress {
 		return list
 	}
 	var name string

@@ -53,7 +53,7 @@ func adoptedPart(stored uint64) uint64 {
 // noteAdoption raises the format if a new block has an order that adopts rules 2.
 func (w *writer) noteAdoption(b *chain.Block) {
 	// Only where validators take turns has every stored block been executed, which shows that the order is valid.
-	if w.disk.rules.Params.ByTurns() && slices.ContainsFunc(b.Transactions, (*chain.Transaction).IsAdoption) {
+	if w.disk.rules.Params.HasSchedule() && slices.ContainsFunc(b.Transactions, (*chain.Transaction).IsAdoption) {
 		w.set(formatKey, encodeFormat(adoptedFormat+CurrentFormat))
 	}
 }

@@ -230,7 +230,7 @@ type reader struct {
 	rest []byte
 	bad  bool
 
-	noData bool // the register is stored like any other account; see legacy.go
+	noData bool // the system account is stored like any other account; see legacy.go
 }
 
 func (r *reader) bytes(n uint64) []byte {
@@ -258,7 +258,7 @@ func (r *reader) text() string { return string(r.bytes(r.uvarint())) }
 
 func (r *reader) account(public []byte) chain.Account {
 	a := chain.Account{Balance: r.uvarint(), Nonce: r.uvarint()}
-	if bytes.Equal(public, registerKey) {
+	if bytes.Equal(public, systemKey) {
 		if !r.noData {
 			a.Data = r.text()
 		}
@@ -330,12 +330,12 @@ func decodeHeaderValue(key, value []byte) (headerValue, error) {
 }
 
 func encodeAccount(b, public []byte, a chain.Account) []byte {
-	register := bytes.Equal(public, registerKey)
-	if a.Data != "" && !register {
+	system := bytes.Equal(public, systemKey)
+	if a.Data != "" && !system {
 		a.Nonce |= hasData
 	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, a.Balance), a.Nonce)
-	if register || a.Data != "" {
+	if system || a.Data != "" {
 		b = append(binary.AppendUvarint(b, uint64(len(a.Data))), a.Data...)
 	}
 	return b
@@ -344,8 +344,8 @@ func encodeAccount(b, public []byte, a chain.Account) []byte {
 // hasData is added to the stored nonce of an organisation's key. No nonce is so large.
 const hasData = 1 << 53
 
-// registerKey is the public key of the account that always has data.
-var registerKey, _ = chain.RegisterAddress.Key()
+// systemKey is the public key of the account that always has data.
+var systemKey, _ = chain.SystemAddress.Key()
 
 func decodeAccount(key, value []byte) (chain.Account, error) {
 	r := reader{rest: value}

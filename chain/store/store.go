@@ -27,7 +27,7 @@
 //	'u' hash (32)                             what a block of the best chain changed: for each account
 //	                                          public key (32), then its row before and after
 //	'a' public key (32)                       balance, nonce at the best tip; no row if both are 0. The
-//	                                          register also has length and text of its data. So has a key
+//	                                          system account also has length and text of its data. So has a key
 //	                                          of an organisation, whose nonce is stored plus 2^53
 //	'i' level (1) index (8)                   hash of an interior node of the best chain's history tree
 //	't' transaction id (32)                   height and index on the best chain

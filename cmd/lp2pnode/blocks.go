@@ -67,7 +67,7 @@ func readPages[T any](ctx context.Context, from, limit uint64, list func(context
 
 // showHeaders lists blocks, with the organisations that wrote in each if the chain has any.
 func showHeaders(ctx context.Context, c *cli, node *client.Client, status *client.Status, from, limit uint64) error {
-	turns := byTurns(status)
+	turns := hasSchedule(status)
 	var miners peernames.Names // Scripts and --wide get the addresses.
 	if c.out.isAbridged() {
 		miners = c.askNames(ctx, node, status)
@@ -151,7 +151,7 @@ the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 			if isSide {
 				out.row("state", "on a side branch, not on the best chain")
 			}
-			printBlock(out, b, names, miners, params.ByTurns())
+			printBlock(out, b, names, miners, params.HasSchedule())
 		})(b, err)
 	})
 }

@@ -75,7 +75,7 @@ func (s *sender) voteToEnd(ctx context.Context, name string) error {
 	if err := s.keys.options.requireMeantNode(status, s.node); err != nil {
 		return err
 	}
-	if err := s.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+	if err := s.prepare(ctx, &chain.Transaction{To: chain.SystemAddress}); err != nil {
 		return err
 	}
 	before, err := s.node.Validators(ctx)
@@ -109,7 +109,7 @@ func (s *sender) castEnd(ctx context.Context, name string, before *client.Valida
 		s.noteReplacedProposal(ctx, b, before)
 		return nil
 	}
-	if rule := brokenRule(result.Err).Rule; rule == chain.RuleRegister || rule == chain.RuleWriter {
+	if rule := brokenRule(result.Err).Rule; rule == chain.RuleSystemAccount || rule == chain.RuleWriter {
 		return nil // The votes of the others have passed first, or changed the validators. The count shows which.
 	}
 	_, unsent := s.conclude(ctx, result.Sent)

@@ -13,7 +13,7 @@ func printPermanent(out *printer, p chain.Params) {
 	if p.RetargetWindow == 0 {
 		blocks = "are mined at a constant difficulty, so their pace depends on the hash rate (pow)"
 	}
-	if p.ByTurns() {
+	if p.HasSchedule() {
 		blocks = fmt.Sprintf("are made by the validators in turns of %s (%s)", p.BlockInterval(), p.Consensus)
 	}
 	finality, writers := "there are validators, which finalize blocks", "every key may write, and receipts have no names"

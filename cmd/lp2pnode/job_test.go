@@ -99,18 +99,18 @@ func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
 	d.want("validator unbond 50 --key desk", exitSuccess, quiet)
 	d.want("validator unbond 100 --key node", exitSuccess, "^warning: this takes back the last bond.*pending")
 	d.want("validator bond 1 --key desk", exitSuccess, lost+".*power 1, .* only 0 online")
-	d.want("send "+string(chain.RegisterAddress)+" 1 --key desk", exitSuccess, lost)
+	d.want("send "+string(chain.SystemAddress)+" 1 --key desk", exitSuccess, lost)
 }
 
 func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {
 	for others, want := range map[uint64]string{2: "may lose the quorum", 3: ""} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprintf(w, `{"validators":[{"address":%q,"power":%d,"connected":true},{"address":%q,"power":1,"connected":true}]}`, keys.Generate().Address(), others, chain.RegisterAddress)
+			fmt.Fprintf(w, `{"validators":[{"address":%q,"power":%d,"connected":true},{"address":%q,"power":1,"connected":true}]}`, keys.Generate().Address(), others, chain.SystemAddress)
 		}))
 		defer server.Close()
 		var out strings.Builder
-		err := (&cli{err: toFile(&out)}).confirmBan(t.Context(), client.New(server.URL), chain.RegisterAddress)
+		err := (&cli{err: toFile(&out)}).confirmBan(t.Context(), client.New(server.URL), chain.SystemAddress)
 		if err != nil || !strings.Contains(out.String(), want) || (want == "") != (out.Len() == 0) {
 			t.Errorf("beside power %d: got %q, %v", others, &out, err)
 		}

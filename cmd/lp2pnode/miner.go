@@ -64,7 +64,7 @@ addresses, so the table does not prove that nobody has the majority.`,
 		}
 		return show(c, func(out *printer, r minerReport) {
 			printMining(out, s)
-			printShares(out, r.Shares, byTurns(s))
+			printShares(out, r.Shares, hasSchedule(s))
 		})(minerReport{
 			Mining: s.Mining, MiningPaused: s.MiningPaused, PausedByUser: s.PausedByUser, Miner: s.Miner, Hashrate: s.Hashrate, Shares: shares,
 		}, nil)

@@ -271,7 +271,7 @@ func (v *vote) check(ctx context.Context) error {
 		}
 	}
 	if v.library == nil {
-		if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+		if err := v.prepare(ctx, &chain.Transaction{To: chain.SystemAddress}); err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,7 @@ func newSend(c *cli) *cobra.Command {
 			return usagef("AMOUNT: %w", err)
 		}
 		t := chain.Transaction{To: to, Amount: amount, Data: *data}
-		if to == chain.RegisterAddress {
+		if to == chain.SystemAddress {
 			return c.showSent(s.sendToSystemAccount(ctx, t))
 		}
 		return c.showSent(s.send(ctx, t))
@@ -252,7 +252,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 // checkReceiver asks whether to pay an address that is new to the chain and to the user. An
 // address has no checksum, so it may be mistyped. Without a terminal it only prints a warning.
 func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error {
-	if t.To == "" || t.To == chain.RegisterAddress {
+	if t.To == "" || t.To == chain.SystemAddress {
 		return nil
 	}
 	if _, isOwn := s.keys.find(t.To); isOwn || s.keys.env.ownsAddress(t.To, s.keys.usualDir()) {

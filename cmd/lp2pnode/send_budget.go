@@ -17,7 +17,7 @@ const minBudgetWait = 5 * time.Second
 // txs are its first transactions, and the others of sender.planned are taken to be like them.
 func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 	organisations := s.rules.Params.Organisations != nil // there a fee does not help
-	if fee, _ := parseUnits(s.fee); fee > 0 && !organisations || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress {
+	if fee, _ := parseUnits(s.fee); fee > 0 && !organisations || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.SystemAddress {
 		return
 	}
 	s.budgetChecked = true

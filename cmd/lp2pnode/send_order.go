@@ -29,9 +29,9 @@ func (s *sender) beginOrder(ctx context.Context, cmd *cobra.Command) (*client.Or
 	return s.node.Organisations(ctx)
 }
 
-// runOrder sends a transaction to the register. It warns first if that could stop finality, or leaves a bond without a seat.
+// runOrder sends a transaction to the system account. It warns first if that could stop finality, or leaves a bond without a seat.
 func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result, error) {
-	if t.To = chain.RegisterAddress; s.library == nil {
+	if t.To = chain.SystemAddress; s.library == nil {
 		if err := s.prepare(ctx, &t); err != nil {
 			return nil, err
 		}
@@ -74,7 +74,7 @@ func (s *sender) sendOrder(ctx context.Context, t chain.Transaction) (*sent, err
 // sendToSystemAccount is sendOrder for the command send, whose user may not know that such a payment is a bond.
 func (s *sender) sendToSystemAccount(ctx context.Context, t chain.Transaction) (*sent, error) {
 	tx, err := s.sendOrder(ctx, t)
-	if t.Amount > 0 && t.Data != "" && brokenRule(err).Rule == chain.RuleRegister {
+	if t.Amount > 0 && t.Data != "" && brokenRule(err).Rule == chain.RuleSystemAccount {
 		return nil, errors.New("coins for the system account become a bond on this proof-of-stake chain, and a bond has no text: leave out --text, or check the address")
 	}
 	if t.Amount > 0 && tx != nil {

@@ -90,7 +90,7 @@ func startSigningChain(t *testing.T, kind chainKinds) *signingChain {
 	cfg.APIURL = "http://" + server.Listener.Addr().String()
 	env := []string{"LP2P_DATA_DIR=" + cfg.DataDir, "XDG_DATA_HOME=" + t.TempDir(), "LP2P_API=" + cfg.APIURL}
 	c := &signingChain{desk: &desk{t: t, env: env, dir: t.TempDir()}, api: client.New(cfg.APIURL), keys: signingKeys()}
-	c.values = map[string]string{"NODE": string(own), "SYSTEM": string(chain.RegisterAddress), "DIR": c.dir}
+	c.values = map[string]string{"NODE": string(own), "SYSTEM": string(chain.SystemAddress), "DIR": c.dir}
 	for name, key := range c.keys {
 		c.sender(name, key)
 		c.values[strings.ToUpper(name)] = string(key.Address())
@@ -174,37 +174,37 @@ func (c *signingChain) facts() map[string]int {
 	}
 	facts["members"] = len(group.Members)
 
-	system := account(chain.RegisterAddress)
-	register := &chain.Register{}
+	system := account(chain.SystemAddress)
+	system := &chain.SystemAccount{}
 	if system.Data != "" {
-		if register, err = chain.ReadRegister(func(chain.Address) (chain.Account, error) { return system, nil }); err != nil {
+		if system, err = chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return system, nil }); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 	var owed uint64
-	for _, bond := range register.Bonds {
+	for _, bond := range system.Bonds {
 		facts["bonded"] += int(bond)
 		owed += bond
 	}
-	for _, u := range register.Unbonding {
+	for _, u := range system.Unbonding {
 		owed += u.Amount
 	}
 	if system.Balance != owed {
 		c.t.Errorf("the system account holds %d coins, but owes %d", system.Balance, owed)
 	}
-	facts["validators"] = len(register.Validators)
-	for _, b := range register.Ballots {
+	facts["validators"] = len(system.Validators)
+	for _, b := range system.Ballots {
 		if b.Validator == c.keys["payee"].Address() && b.Power == 1 {
 			facts["votes"]++
 		}
 	}
-	for _, administrator := range register.Organisations {
+	for _, administrator := range system.Organisations {
 		if administrator != "" {
 			facts["organisations"]++
 		}
 	}
-	facts["rules"] = int(register.Rules)
-	if clerk := c.keys["clerk"].Address(); register.Organisations != nil && c.api.CheckWriter(c.t.Context(), clerk) == nil && facts["ended"] == 0 {
+	facts["rules"] = int(system.Rules)
+	if clerk := c.keys["clerk"].Address(); system.Organisations != nil && c.api.CheckWriter(c.t.Context(), clerk) == nil && facts["ended"] == 0 {
 		facts["writers"] = 1
 	}
 	return facts
@@ -246,7 +246,7 @@ var payFormRefusals = sync.OnceValues(func() (refusals map[chain.Address]string,
 	const script = `import { checkReceiver } from "./account.js";
 		const refusalOf = (to) => { try { checkReceiver(to); return ""; } catch (error) { return error.message; } };
 		console.log(JSON.stringify(Object.fromEntries(process.argv.slice(1).map((to) => [to, refusalOf(to)]))));`
-	judge := exec.Command("node", "--input-type=module", "--eval", script, string(chain.RegisterAddress), string(signingKeys()["payee"].Address()))
+	judge := exec.Command("node", "--input-type=module", "--eval", script, string(chain.SystemAddress), string(signingKeys()["payee"].Address()))
 	judge.Dir = filepath.Join("..", "..", "api", "web", "page")
 	out, err := judge.Output()
 	if err == nil {

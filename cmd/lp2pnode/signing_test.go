@@ -202,7 +202,7 @@ func TestAHigherFeeSignsNoBondAgainOnAMinedChain(t *testing.T) {
 	payer := keys.Generate()
 	d := newDesk(t, func(cfg *node.Config) { cfg.Params.Allocations = map[chain.Address]uint64{payer.Address(): 1000} })
 	_, sender := d.sender("payer", payer)
-	sent, err := sender.Send(t.Context(), client.SendOptions{NoWait: true}, chain.Transaction{Data: "first"}, chain.Transaction{To: chain.RegisterAddress, Amount: 7})
+	sent, err := sender.Send(t.Context(), client.SendOptions{NoWait: true}, chain.Transaction{Data: "first"}, chain.Transaction{To: chain.SystemAddress, Amount: 7})
 	if err != nil {
 		t.Fatal(err)
 	}

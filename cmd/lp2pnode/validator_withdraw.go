@@ -58,7 +58,7 @@ func (s *sender) withdrawVotes(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+	if err := s.prepare(ctx, &chain.Transaction{To: chain.SystemAddress}); err != nil {
 		return err
 	}
 	pending := s.awaitPendingVotes(ctx)
@@ -134,7 +134,7 @@ func parseVoteSubject(text string) (string, error) {
 	return cmp.Or(name, string(address)), nil
 }
 
-// awaitPendingVotes waits until the register shows every vote that the key has sent.
+// awaitPendingVotes waits until the system account shows every vote that the key has sent.
 func (s *sender) awaitPendingVotes(ctx context.Context) error {
 	deadline := time.After(pendingVoteTime)
 	for tick := time.Tick(removalEvery); ; {

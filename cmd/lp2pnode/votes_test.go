@@ -44,7 +44,7 @@ func newCouncilDesk(t *testing.T) (*desk, func(order string, voters ...string)) 
 			if err != nil {
 				t.Fatal(err)
 			}
-			unsigned := chain.Transaction{To: chain.RegisterAddress, Data: order, Nonce: account.NextNonce}
+			unsigned := chain.Transaction{To: chain.SystemAddress, Data: order, Nonce: account.NextNonce}
 			if err := d.node.SubmitTransaction(t.Context(), d.node.Rules().Sign(unsigned, council[name].Private().Seed())); err != nil {
 				t.Fatal(err)
 			}

@@ -224,7 +224,7 @@ func diagnosisText(d client.Diagnosis, status *client.Status) string {
 		return awayText(d.Detail)
 	case d.Code == client.CodeNoFinality:
 		d.Fix = cmp.Or(d.Fix, "see lp2pnode validator list")
-	case d.Code == client.CodeNoBlocks && !byTurns(status):
+	case d.Code == client.CodeNoBlocks && !hasSchedule(status):
 		return d.Detail + ". Mining is " + miningText(status)
 	case d.Code == client.CodeNoBlocks && status.MiningPaused == "":
 		return d.Detail + ". The node was started with --mine=false"

@@ -136,10 +136,10 @@ func (c *consortium) fill(b *testing.B, dir string, count uint64) {
 	random := rand.NewChaCha8([32]byte{byte(count >> 16)})
 	(&workload{rules: c.rules}).with(b, dir, func(l *ledger.Ledger) {
 		state := l.Tip()
-		register := sync.OnceValues(func() (chain.Account, error) { return l.Store().Account(chain.RegisterAddress) })
+		system := sync.OnceValues(func() (chain.Account, error) { return l.Store().Account(chain.SystemAddress) })
 		accounts := func(a chain.Address) (chain.Account, error) {
-			if a == chain.RegisterAddress { // each transaction reads it, and none changes it
-				return register()
+			if a == chain.SystemAddress { // each transaction reads it, and none changes it
+				return system()
 			}
 			return l.Store().Account(a)
 		}
@@ -151,7 +151,7 @@ func (c *consortium) fill(b *testing.B, dir string, count uint64) {
 				txs[i] = chain.NewTransaction(t)
 			}
 			producer := c.validators[state.Tip.Height%loadNodes]
-			timestamp, _ := c.rules.Params.NextTurn(c.rules.Params.Validators, producer.address, state.Tip.Timestamp)
+			timestamp, _ := c.rules.Params.NextSlot(c.rules.Params.Validators, producer.address, state.Tip.Timestamp)
 			h := state.NextHeader(producer.address, "", timestamp)
 			h.TxCount, h.TxRoot = chain.TxSummary(txs)
 			h.Sign(producer.private.Seed())
@@ -208,7 +208,7 @@ func (c *consortium) start(b testing.TB, template string, args ...string) *conso
 			b.Fatal(err)
 		}
 		data := chain.AddWriterOrder(c.rules.SignWriterRequest(organisationName(i%loadNodes), key.private.Seed()))
-		order := c.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Nonce: account.NextNonce, Data: data}, administrator.private.Seed())
+		order := c.rules.Sign(chain.Transaction{To: chain.SystemAddress, Nonce: account.NextNonce, Data: data}, administrator.private.Seed())
 		if _, err := api.Submit(b.Context(), order); err != nil {
 			b.Fatal(err)
 		}
@@ -232,7 +232,7 @@ func (c *consortium) adopt(n *consortiumNetwork) {
 	for _, key := range c.validators {
 		signatures[key.address] = chain.Signature(ed25519.Sign(key.private, c.rules.AdoptionBytes(chain.PairRules, c.rules.Params.Validators)))
 	}
-	order := c.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.AdoptOrder(chain.PairRules, signatures)}, c.validators[0].private.Seed())
+	order := c.rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: chain.AdoptOrder(chain.PairRules, signatures)}, c.validators[0].private.Seed())
 	if _, err := n.nodes[0].API.Submit(n.b.Context(), order); err != nil {
 		n.b.Fatal(err)
 	}

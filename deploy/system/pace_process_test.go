@@ -41,7 +41,7 @@ func TestValidatorsOfDifferentPacesShareALedger(t *testing.T) {
 	c.adopt(&consortiumNetwork{t, nodes})
 	for i, p := range nodes { // the keys of recordSteadily
 		request := c.rules.SignWriterRequest(p.name, bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))
-		order := c.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)}, c.administrators[i].private.Seed())
+		order := c.rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(request)}, c.administrators[i].private.Seed())
 		if _, err := p.API.Submit(t.Context(), order); err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +120,7 @@ func TestPacedValidatorsShareALedgerWithAnUnpacedOne(t *testing.T) {
 	awaitFinal(t, historyHeight, nodes...)
 	for i, p := range nodes { // the keys of recordSteadily
 		request := c.rules.SignWriterRequest(organisationName(i), bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))
-		order := chain.Transaction{To: chain.RegisterAddress, Nonce: loadWriters / loadNodes, Data: chain.AddWriterOrder(request)}
+		order := chain.Transaction{To: chain.SystemAddress, Nonce: loadWriters / loadNodes, Data: chain.AddWriterOrder(request)}
 		if _, err := p.API.Submit(t.Context(), c.rules.Sign(order, c.administrators[i].private.Seed())); err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,7 @@ func BenchmarkQuick(b *testing.B) {
 	rules, err := sender.Rules(b.Context())
 	if err == nil {
 		order := chain.AddWriterOrder(rules.SignWriterRequest("north", n.key.Private().Seed()))
-		_, err = sender.Send(b.Context(), client.SendOptions{}, chain.Transaction{To: chain.RegisterAddress, Data: order})
+		_, err = sender.Send(b.Context(), client.SendOptions{}, chain.Transaction{To: chain.SystemAddress, Data: order})
 	}
 	if err != nil {
 		b.Fatal(err)

@@ -119,7 +119,7 @@ func (w *historyWriter) addPair(load pastLoad) error {
 	producer := p.Validators.PairOwner(tip.Height + 1)
 	txs, err := w.nextRecords(load.records)
 	if tip.Height == 0 { // Rules 1 apply to the first block.
-		timestamp, _ = p.NextTurn(p.Validators, producer, tip.Timestamp)
+		timestamp, _ = p.NextSlot(p.Validators, producer, tip.Timestamp)
 		txs = w.firstOrders()
 	}
 	var batch store.Batch
@@ -138,11 +138,11 @@ func (w *historyWriter) firstOrders() []*chain.Transaction {
 	for address, key := range w.keys {
 		signatures[address] = chain.Signature(ed25519.Sign(key, w.rules.AdoptionBytes(chain.PairRules, w.rules.Params.Validators)))
 	}
-	adoption := chain.Transaction{To: chain.RegisterAddress, Data: chain.AdoptOrder(chain.PairRules, signatures)}
+	adoption := chain.Transaction{To: chain.SystemAddress, Data: chain.AdoptOrder(chain.PairRules, signatures)}
 	orders := []*chain.Transaction{w.rules.Sign(adoption, w.validators[0].private.Seed())}
 	for i, key := range w.writers {
 		data := chain.AddWriterOrder(w.rules.SignWriterRequest(organisationName(i%loadNodes), key.private.Seed()))
-		admission := chain.Transaction{To: chain.RegisterAddress, Nonce: uint64(i / loadNodes), Data: data}
+		admission := chain.Transaction{To: chain.SystemAddress, Nonce: uint64(i / loadNodes), Data: data}
 		orders = append(orders, w.rules.Sign(admission, w.administrators[i%loadNodes].private.Seed()))
 	}
 	return orders

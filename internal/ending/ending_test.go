@@ -66,7 +66,7 @@ func TestRemovalCanEndALedgerThatHasTheKeylessValidator(t *testing.T) {
 	}
 }
 
-func TestBallotKeepsToTheLimitsOfTheRegister(t *testing.T) {
+func TestBallotKeepsToTheLimitsOfTheSystemAccount(t *testing.T) {
 	full := chain.Validators{}
 	for i := range chain.MaxValidators {
 		full[chain.Address(fmt.Sprint(i))] = 1

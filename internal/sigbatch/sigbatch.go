@@ -20,7 +20,7 @@ const usualSigners = 16
 // Unsigned returns rules whose decoders check everything except the signature of a header. The caller has to check
 // that with Seals before it keeps the header.
 func Unsigned(rules *chain.Rules) *chain.Rules {
-	if !rules.Params.ByTurns() {
+	if !rules.Params.HasSchedule() {
 		return rules
 	}
 	unsigned := *rules

@@ -16,7 +16,7 @@ import (
 
 // Check returns an error if the chain has no stake, and t unbonds coins or sends some to the system account.
 func Check(p chain.Params, t *chain.Transaction) error {
-	if p.Consensus == "stake" || t.To != chain.RegisterAddress {
+	if p.Consensus == "stake" || t.To != chain.SystemAddress {
 		return nil
 	}
 	kind := "a mined chain (proof of work)"

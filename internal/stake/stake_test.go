@@ -23,10 +23,10 @@ func TestOnlyAChainWithStakeTakesBonds(t *testing.T) {
 			tx      chain.Transaction
 			refusal string
 		}{
-			{chain.Transaction{To: chain.RegisterAddress, Amount: 1}, "takes no bond"},
-			{chain.Transaction{To: chain.RegisterAddress, Amount: 1, Data: "a gift"}, "no other coins"},
-			{chain.Transaction{To: chain.RegisterAddress, Data: chain.UnbondOrder(1)}, "nothing to unbond"},
-			{chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(payee, 1)}, ""},
+			{chain.Transaction{To: chain.SystemAddress, Amount: 1}, "takes no bond"},
+			{chain.Transaction{To: chain.SystemAddress, Amount: 1, Data: "a gift"}, "no other coins"},
+			{chain.Transaction{To: chain.SystemAddress, Data: chain.UnbondOrder(1)}, "nothing to unbond"},
+			{chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(payee, 1)}, ""},
 			{chain.Transaction{To: payee, Amount: 1}, ""},
 			{chain.Transaction{Data: chain.UnbondOrder(1)}, ""},
 		} {

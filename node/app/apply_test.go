@@ -57,13 +57,13 @@ func TestOrganisationIsTheSameAfterARevocation(t *testing.T) {
 		t.Errorf("a key without an organisation: got %v", err)
 	}
 	request := w.node.Rules().SignWriterRequest("north", key("ann").Seed())
-	w.submit("north", chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)})
+	w.submit("north", chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(request)})
 	w.final()
 	w.submit("south", chain.Transaction{Data: "lp2p.app:test:administrator"})
 	w.final("first", "second")
 	const want = "administrator=south first=north second=north"
 	a.want(2, want)
-	w.submit("north", chain.Transaction{To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(address("ann"), 2)})
+	w.submit("north", chain.Transaction{To: chain.SystemAddress, Data: chain.RevokeWriterOrder(address("ann"), 2)})
 	w.final()
 	if account, err := w.client.Account(t.Context(), address("ann")); err != nil || account.Writer.State != chain.WriterStolen {
 		t.Fatalf("got %+v, %v", account, err)

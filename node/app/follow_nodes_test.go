@@ -93,7 +93,7 @@ func TestOrganisationDoesNotComeFromAnAbandonedBranch(t *testing.T) {
 			p.Organisations = map[string]chain.Address{"north": address("north"), "south": address("south")}
 		})
 		request := w.node.Rules().SignWriterRequest(organisation, key("ann").Seed())
-		w.submit(organisation, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)})
+		w.submit(organisation, chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(request)})
 		w.block()
 		return w
 	}

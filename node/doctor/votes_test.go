@@ -13,8 +13,8 @@ import (
 )
 
 func TestOwnVoteIsNamedAfterAWeek(t *testing.T) {
-	self, b := chain.AddressOf(make([]byte, 32)), chain.Ballot{Validator: chain.RegisterAddress}
-	order := chain.NewTransaction(chain.Transaction{From: self, To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
+	self, b := chain.AddressOf(make([]byte, 32)), chain.Ballot{Validator: chain.SystemAddress}
+	order := chain.NewTransaction(chain.Transaction{From: self, To: chain.SystemAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
 	for days, want := range map[time.Duration]int{6: 0, 8: 1} {
 		cast := client.HistoryEntry{Timestamp: uint64(time.Now().Add(-days * 24 * time.Hour).UnixMilli()), Transaction: client.Transaction{Transaction: order}}
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

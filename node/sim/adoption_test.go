@@ -45,7 +45,7 @@ func (s *Sim) adoptionOrder(from *Node) *chain.Transaction {
 		}
 	}
 	nonce := must(from.Ledger().Account(from.address())).NextNonce
-	return s.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.AdoptOrder(chain.PairRules, signatures), Nonce: nonce}, from.seed())
+	return s.rules.Sign(chain.Transaction{To: chain.SystemAddress, Data: chain.AdoptOrder(chain.PairRules, signatures), Nonce: nonce}, from.seed())
 }
 
 // sendAdoption submits that order, and returns its id.

@@ -459,7 +459,7 @@ func playRemovedOrganisation(w *witness) {
 	must(0, north.Node.Admission().Members().Add(south.address()))
 	s.start(south)
 	time.Sleep(10 * time.Second)
-	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.RemoveOrganisationOrder("south")}
+	order := chain.Transaction{To: chain.SystemAddress, Data: chain.RemoveOrganisationOrder("south")}
 	must(0, north.Node.SubmitTransaction(w.Context(), s.rules.Sign(order, north.seed())))
 	time.Sleep(10 * time.Second)
 	w.sees(north, condition.MemberRemains)
@@ -588,7 +588,7 @@ func playConflictingBlocks(w *witness) {
 }
 
 func playContradictingVotes(w *witness) {
-	cfg := turnsConfig(time.Second)
+	cfg := scheduleConfig(time.Second)
 	cfg.Bad = []Behaviour{LyingValidators()}
 	s := New(w.T, cfg)
 	s.awaitCause(s.Nodes[0], condition.ValidatorContradicts)

@@ -176,7 +176,7 @@ func TestEachViolationBreaksItsRule(t *testing.T) {
 func TestEveryRuleHasAViolation(t *testing.T) {
 	want := slices.DeleteFunc(constants(t, "../../chain/explain.go", "Rule"), func(rule string) bool {
 		return slices.Contains([]chain.Rule{
-			chain.RuleSize, chain.RulePrevHash, chain.RuleProof, chain.RuleProducer, chain.RuleRegister, chain.RuleWriter, chain.RuleSeal,
+			chain.RuleSize, chain.RulePrevHash, chain.RuleProof, chain.RuleProducer, chain.RuleSystemAccount, chain.RuleWriter, chain.RuleSeal,
 		}, chain.Rule(rule))
 	})
 	var got []string

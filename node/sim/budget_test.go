@@ -23,7 +23,7 @@ func TestRecordPassesTheFloodOfAnotherKey(t *testing.T) {
 				tier.Need(t, tier.Long)
 			}
 			synctest.Test(t, func(t *testing.T) {
-				cfg := turnsConfig(time.Second)
+				cfg := scheduleConfig(time.Second)
 				cfg.Nodes, cfg.HashPower, cfg.Lean, cfg.Chain.MaxBlockBytes = 5, powers(1, 1, 1, 1, 0), true, 1<<20
 				s := New(t, cfg)
 				time.Sleep(10 * time.Second)

@@ -135,12 +135,12 @@ func (n *Node) checkBalances() error {
 		issued += params.RewardAt(height)
 	}
 	if params.Consensus == "stake" {
-		register, err := chain.ReadRegister(n.Ledger().Store().Account)
+		system, err := chain.ReadSystemAccount(n.Ledger().Store().Account)
 		if err != nil {
 			return err
 		}
 		issued += params.Validators.Total()
-		for _, a := range register.Slashed {
+		for _, a := range system.Slashed {
 			issued -= params.Validators[a] - params.Validators[a]/20
 		}
 	}

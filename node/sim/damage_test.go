@@ -121,7 +121,7 @@ type sweep struct {
 }
 
 func newSweep(t *testing.T, seed uint64, validators int) *sweep {
-	cfg := turnsConfig(time.Second)
+	cfg := scheduleConfig(time.Second)
 	cfg.Seed, cfg.Nodes, cfg.Validators, cfg.Log = seed, 0, validators, slog.LevelError+1
 	if *damageDebug {
 		cfg.Log = slog.LevelInfo

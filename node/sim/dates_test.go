@@ -47,7 +47,7 @@ func TestOneValidatorCannotBackdateARecord(t *testing.T) {
 		liar.edit(func(d *node.Directory) error {
 			for _, txs := range [][]*chain.Transaction{{tx}, nil} {
 				tip := d.Ledger().Tip()
-				slot, _ := p.NextTurn(p.Validators, liar.address(), tip.Tip.Timestamp)
+				slot, _ := p.NextSlot(p.Validators, liar.address(), tip.Tip.Timestamp)
 				h := tip.NextHeader(liar.address(), "", slot)
 				h.TxCount, h.TxRoot = chain.TxSummary(txs)
 				h.Sign(liar.seed())
@@ -87,7 +87,7 @@ func TestQuietChainMakesTheBlocksOfAReceipt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cfg := turnsConfig(row.interval)
+				cfg := scheduleConfig(row.interval)
 				cfg.Chain.Consensus, cfg.Validators = row.consensus, row.validators
 				s := New(t, cfg)
 				s.stopEmptyBlocks()
@@ -106,7 +106,7 @@ func TestQuietChainMakesTheBlocksOfAReceipt(t *testing.T) {
 func TestSlowClockOfTheOnlyMinerIsReported(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Chain.Consensus, cfg.Nodes, cfg.Validators, cfg.HashPower = "pow", 2, 1, powers(0, 0.5)
 		s := New(t, cfg)
 		s.awaitNewFinal(time.Minute, s.Nodes...)

@@ -31,7 +31,7 @@ func hasPassed(n *Node) bool {
 
 // ballotOrder signs a ballot with the nonce that a node expects from the voter.
 func (s *Sim) ballotOrder(voter, at *Node, b chain.Ballot) *chain.Transaction {
-	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)}
+	order := chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(b.Validator, b.Power)}
 	order.Nonce = must(at.Ledger().Account(voter.address())).NextNonce
 	return s.rules.Sign(order, voter.seed())
 }
@@ -282,10 +282,10 @@ func (c cartel) fillTurn(txs func() []*chain.Transaction) {
 	if err != nil || at != state.Tip.Cursor() {
 		return
 	}
-	slot, _ := c.cfg.Chain.NextTurn(validators, me.address(), max(state.Tip.Timestamp, nowMS()-100))
+	slot, _ := c.cfg.Chain.NextSlot(validators, me.address(), max(state.Tip.Timestamp, nowMS()-100))
 	for _, timestamp := range []uint64{max(nowMS(), state.Tip.Timestamp+1), slot} {
 		h := state.NextHeader(me.address(), "", timestamp)
-		if timestamp > nowMS()+c.cfg.Chain.MaxAheadMS() || c.rules.VerifyTurn(l.RulesVersion(), validators, &h) != nil {
+		if timestamp > nowMS()+c.cfg.Chain.MaxAheadMS() || c.rules.VerifySchedule(l.RulesVersion(), validators, &h) != nil {
 			continue
 		}
 		txs := txs()

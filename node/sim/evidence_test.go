@@ -22,7 +22,7 @@ func (n *Node) evidenceAgainst(liar chain.Address) []chain.Vote {
 func TestLieAfterAHandoverIsCaughtAndSurvivesAPowerCut(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Bad = []Behaviour{LyingValidators()}
 		s := New(t, cfg)
 		s.awaitNewFinal(30*time.Second, s.Nodes...)

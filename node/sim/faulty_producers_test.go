@@ -47,10 +47,10 @@ func (c cartel) ownsPair(height uint64) bool {
 // earliest returns the lowest timestamp above a time that the rules allow to a producer.
 func (c cartel) earliest(n *Node, height, after uint64) uint64 {
 	p := &c.cfg.Chain
-	if c.rules.VerifyTurn(c.ledger().RulesVersion(), p.Validators, &chain.Header{Miner: n.address(), Height: height, Timestamp: after + 1}) == nil {
+	if c.rules.VerifySchedule(c.ledger().RulesVersion(), p.Validators, &chain.Header{Miner: n.address(), Height: height, Timestamp: after + 1}) == nil {
 		return after + 1
 	}
-	timestamp, _ := p.NextTurn(p.Validators, n.address(), after)
+	timestamp, _ := p.NextSlot(p.Validators, n.address(), after)
 	return timestamp
 }
 

@@ -165,7 +165,7 @@ func (v *faultyValidator) showHeaders(most int) {
 	f.state, f.blocks = f.Ledger.Tip(), nil
 	f.base = f.state.Tip.Hash
 	note := firstOfFork
-	at, _ := p.NextTurn(p.Validators, v.address, f.state.Tip.Timestamp)
+	at, _ := p.NextSlot(p.Validators, v.address, f.state.Tip.Timestamp)
 	for ; len(f.blocks) < most && at <= nowMS(); at += p.BlockIntervalMS {
 		h := f.state.NextHeader(v.address, note, at)
 		h.TxCount, h.TxRoot = chain.TxSummary(nil)

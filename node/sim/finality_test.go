@@ -77,7 +77,7 @@ func TestBlocksBecomeFinalAtOnce(t *testing.T) {
 					HashPower: EqualPower(40 / float64(c.validators)), Chain: chainEvery(c.interval), Bad: c.bad,
 				}
 				if strings.HasSuffix(c.name, "by turns") {
-					cfg.HashPower, cfg.Chain = EqualPower(1), turnsConfig(c.interval).Chain
+					cfg.HashPower, cfg.Chain = EqualPower(1), scheduleConfig(c.interval).Chain
 				}
 				s := New(t, cfg)
 				for _, n := range s.Nodes[:c.silent] {

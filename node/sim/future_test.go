@@ -108,7 +108,7 @@ func TestRecoveryLeadsOnAfterFinalBlocksFromTheFuture(t *testing.T) {
 	for _, row := range rows[:tier.Size(2, len(rows), len(rows))] {
 		t.Run(fmt.Sprint(row), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cfg := turnsConfig(time.Second)
+				cfg := scheduleConfig(time.Second)
 				cfg.Chain.Consensus, cfg.Validators, cfg.Nodes = row.consensus, row.validators, row.validators+2
 				if row.consensus == "stake" {
 					cfg.Chain.EpochBlocks, cfg.Chain.UnbondingBlocks, cfg.Chain.MinBond = 4, 8, 1
@@ -130,7 +130,7 @@ func TestRecoveryLeadsOnUnderRulesTwo(t *testing.T) {
 		for _, validators := range []int{4, 1}[:tier.Size(1, 2, 2)] {
 			t.Run(fmt.Sprint(mode, "/", validators), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					cfg := turnsConfig(time.Second)
+					cfg := scheduleConfig(time.Second)
 					cfg.Validators, cfg.Nodes = validators, validators+2
 					mode.qualify(&cfg)
 					s := newQuick(t, cfg)

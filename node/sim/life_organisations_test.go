@@ -96,7 +96,7 @@ func (l *life) awaitFinal(what string, id chain.Hash) {
 }
 
 func (l *life) administer(n *Node, organisation, order string) chain.Hash {
-	return must(l.submit(n, l.administrators[organisation], chain.Transaction{To: chain.RegisterAddress, Data: order}))
+	return must(l.submit(n, l.administrators[organisation], chain.Transaction{To: chain.SystemAddress, Data: order}))
 }
 
 // addWriters admits spare keys. The network has no faults.
@@ -117,7 +117,7 @@ func (l *life) vote(order string) {
 	var ids []chain.Hash
 	for _, n := range l.others(l.pick(l.team)) {
 		voter := &signer{seed: n.seed(), nonce: must(n.Ledger().Account(n.address())).NextNonce}
-		ids = append(ids, must(l.submit(n, voter, chain.Transaction{To: chain.RegisterAddress, Data: order})))
+		ids = append(ids, must(l.submit(n, voter, chain.Transaction{To: chain.SystemAddress, Data: order})))
 	}
 	for _, id := range ids {
 		l.awaitFinal("a vote on an organisation", id)

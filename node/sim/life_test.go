@@ -104,7 +104,7 @@ func (l *life) live(mode rulesMode, actions int) {
 // foundConsortium starts with four validators or, for every other seed, with one that adds the others.
 // Two of five chains have organisations.
 func foundConsortium(t *testing.T, seed uint64, mode rulesMode) *life {
-	cfg := turnsConfig(2 * time.Second)
+	cfg := scheduleConfig(2 * time.Second)
 	mode.qualify(&cfg)
 	cfg.Seed, cfg.Nodes, cfg.Validators, cfg.Log = seed, 0, []int{4, 1}[seed%2], slog.LevelError+1 // retired keys log their own conflict
 	if *lifeDebug {

@@ -42,7 +42,7 @@ func newLinks(t *testing.T, seed uint64, nodes, validators int, bandwidth []simn
 	cfg := Config{Chain: ToyChain(1)}
 	cfg.Chain.RetargetWindow = 0
 	if validators > 0 {
-		cfg = turnsConfig(2 * time.Second)
+		cfg = scheduleConfig(2 * time.Second)
 		cfg.HashPower = func(i int) float64 { return float64(max(min(validators-i, 1), 0)) }
 	}
 	cfg.Nodes = nodes

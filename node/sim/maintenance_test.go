@@ -103,7 +103,7 @@ func (s *Sim) setPower(nodes []*Node, of *Node, power uint64) {
 			continue
 		}
 		votes += validators[n.address()]
-		order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(of.address(), power), Nonce: must(n.Ledger().Account(n.address())).NextNonce}
+		order := chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(of.address(), power), Nonce: must(n.Ledger().Account(n.address())).NextNonce}
 		if err := n.Node.SubmitTransaction(s.t.Context(), s.rules.Sign(order, n.seed())); err != nil {
 			s.t.Fatalf("%s: propose: %v", n, err)
 		}
@@ -114,7 +114,7 @@ func (s *Sim) setPower(nodes []*Node, of *Node, power uint64) {
 func maintain(t *testing.T, nodes, validators int, test func(t *testing.T, s *Sim)) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Nodes, cfg.Validators = nodes, validators
 		s := New(t, cfg)
 		s.awaitNewFinal(time.Minute, s.Nodes...)

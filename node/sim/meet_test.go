@@ -305,7 +305,7 @@ func TestMinerIsCutOffUnlessItIsAloneOnPurpose(t *testing.T) {
 func TestValidatorsWithoutAQuorumAreCutOffTogether(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, turnsConfig(time.Second))
+		s := New(t, scheduleConfig(time.Second))
 		want := func(code string) {
 			t.Helper()
 			time.Sleep(30 * time.Second)

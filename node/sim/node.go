@@ -139,7 +139,7 @@ func (n *Node) config() node.Config {
 	if n.sim.cfg.Lean {
 		cfg.FS = leanDisk{n.disk}
 	}
-	if !cfg.Params.ByTurns() {
+	if !cfg.Params.HasSchedule() {
 		cfg.Sealer = n.Power
 	}
 	cfg.Now = n.Now

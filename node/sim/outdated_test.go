@@ -96,7 +96,7 @@ type lateUpgrade struct {
 }
 
 func newLateUpgrade(t *testing.T) *lateUpgrade {
-	u, cfg := &lateUpgrade{keys: map[chain.Address][]byte{}}, turnsConfig(time.Second)
+	u, cfg := &lateUpgrade{keys: map[chain.Address][]byte{}}, scheduleConfig(time.Second)
 	cfg.Nodes, cfg.Validators, cfg.Log = 1, 3, slog.LevelError+1
 	cfg.Bad = []Behaviour{{
 		Ledger: func(b *Bad) p2p.Ledger {
@@ -154,7 +154,7 @@ func TestOutdatedNodeStopsAndAsksForAnUpgrade(t *testing.T) {
 	for name, change := range map[string]blockChange{
 		"a later version": laterVersion,
 		"an unknown order": func(r *chain.Rules, _ *chain.Header) []*chain.Transaction {
-			return []*chain.Transaction{r.Sign(chain.Transaction{To: chain.RegisterAddress, Data: `{"rules":99}`}, make([]byte, 32))}
+			return []*chain.Transaction{r.Sign(chain.Transaction{To: chain.SystemAddress, Data: `{"rules":99}`}, make([]byte, 32))}
 		},
 		"a block between slots": func(_ *chain.Rules, h *chain.Header) []*chain.Transaction {
 			h.Timestamp += 7

@@ -112,7 +112,7 @@ func TestOrdersAndBacklogsDoNotWaitForThePace(t *testing.T) {
 			return time.Since(began)
 		}
 		nonce := must(first.Ledger().Account(first.address())).NextNonce
-		order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(first.address(), 2), Nonce: nonce}
+		order := chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(first.address(), 2), Nonce: nonce}
 		if took := waitOf(s.rules.Sign(order, first.seed())); took > 100*milli {
 			t.Errorf("an order has waited for %s", took)
 		}

@@ -311,7 +311,7 @@ func TestAdoptionSurvivesAReorg(t *testing.T) {
 		s := newResting(t, adopting, quickConfig(4), nil)
 		tip := s.Nodes[0].Ledger().Tip()
 		for _, n := range s.Nodes {
-			slot, _ := s.cfg.Chain.NextTurn(s.cfg.Chain.Validators, n.address(), tip.Tip.Timestamp)
+			slot, _ := s.cfg.Chain.NextSlot(s.cfg.Chain.Validators, n.address(), tip.Tip.Timestamp)
 			h := tip.NextHeader(n.address(), "", slot+1)
 			h.Sign(n.seed())
 			if _, err := s.Nodes[1].Ledger().AddBlocks(chain.Source{}, chain.NewBlock(h, nil)); err == nil || s.Nodes[0].Ledger().CheckHeader(&h) == nil {

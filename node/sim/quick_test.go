@@ -15,7 +15,7 @@ import (
 
 // quickConfig returns the chain of the tutorial.
 func quickConfig(validators int) Config {
-	cfg := turnsConfig(200 * time.Millisecond)
+	cfg := scheduleConfig(200 * time.Millisecond)
 	cfg.Nodes, cfg.Validators = validators, validators
 	return cfg
 }

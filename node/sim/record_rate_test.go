@@ -17,7 +17,7 @@ func TestFourValidatorsKeepOneRecordRateAndShareIt(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		const rate, measured = 9, time.Minute // so low that about one block is saved up
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Nodes, cfg.Chain.MaxBlockBytes, cfg.Chain.MaxDataBytes = 0, 1<<16, 2048
 		named := foundOrganisations(&cfg.Chain)
 		l := &life{Sim: New(t, cfg), organisations: named}

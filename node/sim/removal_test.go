@@ -40,7 +40,7 @@ func TestExpelledNodeStatesItsRemovalAndDoesNotGuess(t *testing.T) {
 		must(0, north.Node.Admission().Members().Add(south.address()))
 		s.start(south)
 		time.Sleep(10 * time.Second)
-		order := chain.Transaction{To: chain.RegisterAddress, Data: chain.RemoveOrganisationOrder("south")}
+		order := chain.Transaction{To: chain.SystemAddress, Data: chain.RemoveOrganisationOrder("south")}
 		must(0, north.Node.SubmitTransaction(t.Context(), s.rules.Sign(order, north.seed())))
 		time.Sleep(10 * time.Second)
 		must(north.Node.Admission().RemoveMember(south.address()))

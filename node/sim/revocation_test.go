@@ -15,7 +15,7 @@ import (
 func TestRevocationPassesAFloodBetweenNodes(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Nodes, cfg.Chain.MaxBlockBytes, cfg.Chain.MaxDataBytes = 5, 1<<20, 2048
 		named := foundOrganisations(&cfg.Chain)
 		l := &life{Sim: New(t, cfg), organisations: named}

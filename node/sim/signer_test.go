@@ -247,7 +247,7 @@ func TestSlowSignersResumeAfterEmptyRounds(t *testing.T) {
 func TestSlowSignersMakeAndAdoptARecovery(t *testing.T) {
 	tier.Need(t, tier.Long)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Validators, cfg.Nodes = 4, 6
 		s := newQuick(t, cfg)
 		s.useDevices(hsmDelay, s.Nodes...)

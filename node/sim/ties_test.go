@@ -140,7 +140,7 @@ func TestIdleValidatorsSettleATie(t *testing.T) {
 	for _, consensus := range []string{"pow", "authority", "stake"} {
 		t.Run(consensus, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cfg := turnsConfig(time.Second)
+				cfg := scheduleConfig(time.Second)
 				cfg.Chain.Consensus = consensus
 				if consensus == "stake" {
 					cfg.Chain.EpochBlocks, cfg.Chain.MinBond, cfg.Chain.UnbondingBlocks = 20, 1, 40

@@ -75,7 +75,7 @@ func (w *twins) split() {
 func (w *twins) toggleFifth(n *Node) {
 	fifth := w.Nodes[twinKeys-1].address()
 	order := chain.Transaction{
-		To: chain.RegisterAddress, Data: chain.ProposeOrder(fifth, 1-n.Ledger().Final().Validators[fifth]),
+		To: chain.SystemAddress, Data: chain.ProposeOrder(fifth, 1-n.Ledger().Final().Validators[fifth]),
 		Nonce: must(n.Ledger().Account(n.address())).NextNonce,
 	}
 	_ = n.Node.SubmitTransaction(w.t.Context(), w.rules.Sign(order, n.seed())) // the node may have no vote, or have cast it

@@ -50,7 +50,7 @@ func announce(v *faultyValidator, from *Bad, first, count int, pause time.Durati
 		txCount, root := chain.TxSummary(txs)
 		send := func(count int) {
 			tip := c.ledger().Tip()
-			at, _ := v.sim.cfg.Chain.NextTurn(v.sim.cfg.Chain.Validators, v.address, tip.Tip.Timestamp)
+			at, _ := v.sim.cfg.Chain.NextSlot(v.sim.cfg.Chain.Validators, v.address, tip.Tip.Timestamp)
 			for range count {
 				serial++
 				h := tip.NextHeader(v.address, fmt.Sprint(from, serial), at)
@@ -102,7 +102,7 @@ func waitingChildren(v *faultyValidator) func(context.Context) {
 		txs := c.own(100)
 		for ctx.Err() == nil {
 			tip := c.ledger().Tip()
-			at, _ := v.sim.cfg.Chain.NextTurn(v.sim.cfg.Chain.Validators, v.address, max(nowMS(), tip.Tip.Timestamp))
+			at, _ := v.sim.cfg.Chain.NextSlot(v.sim.cfg.Chain.Validators, v.address, max(nowMS(), tip.Tip.Timestamp))
 			h := tip.NextHeader(v.address, "", at)
 			h.TxCount, h.TxRoot = chain.TxSummary(txs)
 			h.Sign(v.seed[:ed25519.SeedSize])

@@ -331,7 +331,7 @@ type Limits struct {
 	Blocks       *rate.Limiter // new blocks by gossip
 	Transactions *rate.Limiter // all transactions by gossip
 	Ignored      *rate.Limiter // new ones among them that the pool refused
-	Orders       *rate.Limiter // orders to the register that pass although Ignored is used up
+	Orders       *rate.Limiter // orders to the system account that pass although Ignored is used up
 	Votes        *rate.Limiter // new votes of validators by gossip
 	Statuses     *rate.Limiter // status exchanges that the peer opens
 	Requests     *rate.Limiter // sync requests of the peer

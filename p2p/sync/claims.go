@@ -11,7 +11,7 @@ import (
 
 // mayBeFeigned reports whether all that speaks for a better chain costs nothing. A certificate would be a proof.
 func (s *Syncer) mayBeFeigned(own chain.Head) bool {
-	return s.cfg.Rules.Params.ByTurns() && s.ledger.Certified().Height <= own.Final.Height
+	return s.cfg.Rules.Params.HasSchedule() && s.ledger.Certified().Height <= own.Final.Height
 }
 
 // isContradicted reports whether connected validators with more than a third of the power know no better chain than

@@ -255,7 +255,7 @@ func (s *Syncer) askHeaders(ctx context.Context, h *headerSync, locator []chain.
 			return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", reputation.DecodeError(line, err))
 		}
 		waiting = append(waiting, &header)
-		if s.cfg.Rules.Params.ByTurns() && len(waiting) < sigbatch.Size {
+		if s.cfg.Rules.Params.HasSchedule() && len(waiting) < sigbatch.Size {
 			return nil
 		}
 		return checkWaiting()

@@ -383,7 +383,7 @@ func (s *Syncer) beginFetch(id peer.ID) {
 		if !s.lastFetchEmpty {
 			s.waitFrom = s.cfg.Now()
 		}
-		s.isArriving = !s.lastFetchEmpty || s.cfg.Rules.Params.ByTurns() // whose slices end without blocks on a slow link
+		s.isArriving = !s.lastFetchEmpty || s.cfg.Rules.Params.HasSchedule() // whose slices end without blocks on a slow link
 		s.lastFetchEmpty = true
 	})
 }

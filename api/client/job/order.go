@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/stake"
 )
 
-// Order sends a transaction to the register: a vote, a bond, or a change of a writer. Set its Data
+// Order sends a transaction to the system account: a vote, a bond, or a change of a writer. Set its Data
 // with a function such as chain.ProposeOrder, or its Amount for a bond. node must be the node of s.
 // On a chain without stake, Order refuses an Amount and an unbonding with [CodeNoStake].
 //
@@ -30,7 +30,7 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	if err != nil {
 		return nil, err
 	}
-	t.From, t.To = s.Address(), chain.RegisterAddress
+	t.From, t.To = s.Address(), chain.SystemAddress
 	if err := stake.Check(rules.Params, &t); err != nil {
 		return nil, withCode(CodeNoStake, err)
 	}
@@ -71,7 +71,7 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	return result, err
 }
 
-// sendUntilVoid stops waiting for an order that the register no longer accepts.
+// sendUntilVoid stops waiting for an order that the system account no longer accepts.
 func sendUntilVoid(ctx context.Context, s Sender, t chain.Transaction) (*Result, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -82,7 +82,7 @@ func sendUntilVoid(ctx context.Context, s Sender, t chain.Transaction) (*Result,
 	}}, t)
 }
 
-// awaitFinalTip waits a few seconds at most until the node's present tip is final. The register at
+// awaitFinalTip waits a few seconds at most until the node's present tip is final. The system account at
 // the tip decides about an order, but a node lists the validators of its last final block.
 func awaitFinalTip(ctx context.Context, node *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -99,10 +99,10 @@ func awaitFinalTip(ctx context.Context, node *client.Client) {
 	}
 }
 
-// isVoid reports whether the node has refused an order because it does not fit the register.
+// isVoid reports whether the node has refused an order because it does not fit the system account.
 func isVoid(err error) bool {
 	rule := brokenRule(err)
-	return rule == chain.RuleRegister || rule == chain.RuleWriter
+	return rule == chain.RuleSystemAccount || rule == chain.RuleWriter
 }
 
 // order has the fields of all orders (protocol §12.2 and §12.11).

@@ -51,31 +51,31 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 // elect returns the validators that the next epoch would have without the order, and with it. The
 // orders in the pool count, because they come first.
 func (o order) elect(ctx context.Context, node *client.Client, v *client.Validators, minBond uint64) (before, after chain.Validators, err error) {
-	register, err := bondsAfterPool(ctx, node, v)
+	system, err := bondsAfterPool(ctx, node, v)
 	if err != nil {
 		return nil, nil, err
 	}
-	before = register.Elect(minBond)
-	o.changeBond(register.Bonds)
-	return before, register.Elect(minBond), nil
+	before = system.Elect(minBond)
+	o.changeBond(system.Bonds)
+	return before, system.Elect(minBond), nil
 }
 
-// bondsAfterPool returns the validators and the bonds that the register has once the waiting orders are in a block.
-func bondsAfterPool(ctx context.Context, node *client.Client, v *client.Validators) (*chain.Register, error) {
+// bondsAfterPool returns the validators and the bonds that the system account has once the waiting orders are in a block.
+func bondsAfterPool(ctx context.Context, node *client.Client, v *client.Validators) (*chain.SystemAccount, error) {
 	pool, err := node.Pool(ctx, maxPoolPage, 0)
 	if err != nil {
 		return nil, err
 	}
-	register := &chain.Register{Validators: powers(v), Bonds: map[chain.Address]uint64{}}
+	system := &chain.SystemAccount{Validators: powers(v), Bonds: map[chain.Address]uint64{}}
 	for _, b := range v.Bonds {
-		register.Bonds[b.Address] = b.Amount
+		system.Bonds[b.Address] = b.Amount
 	}
 	for _, e := range pool.Transactions {
-		if e.Transaction.To == chain.RegisterAddress {
-			parseOrder(e.Transaction.Transaction).changeBond(register.Bonds)
+		if e.Transaction.To == chain.SystemAddress {
+			parseOrder(e.Transaction.Transaction).changeBond(system.Bonds)
 		}
 	}
-	return register, nil
+	return system, nil
 }
 
 func (o order) changeBond(bonds map[chain.Address]uint64) {

@@ -23,29 +23,29 @@ func CheckSeat(ctx context.Context, node *client.Client, rules *chain.Rules, t c
 	if err != nil {
 		return nil, err
 	}
-	register, err := bondsAfterPool(ctx, node, v)
+	system, err := bondsAfterPool(ctx, node, v)
 	if err != nil {
 		return nil, err
 	}
-	return o.checkSeat(register, rules.Params.MinBond), nil
+	return o.checkSeat(system, rules.Params.MinBond), nil
 }
 
-// checkSeat applies the order to the bonds of the register.
-func (o order) checkSeat(register *chain.Register, minBond uint64) *Error {
-	if o.Unbond > register.Bonds[o.from] { // The node refuses it.
+// checkSeat applies the order to the bonds of the system account.
+func (o order) checkSeat(system *chain.SystemAccount, minBond uint64) *Error {
+	if o.Unbond > system.Bonds[o.from] { // The node refuses it.
 		return nil
 	}
-	o.changeBond(register.Bonds)
-	held := register.Bonds[o.from]
-	elected := register.Elect(minBond)
+	o.changeBond(system.Bonds)
+	held := system.Bonds[o.from]
+	elected := system.Elect(minBond)
 	if len(elected) == 0 {
-		elected = register.Validators // They stay.
+		elected = system.Validators // They stay.
 	}
 	if held == 0 || elected[o.from] > 0 {
 		return nil
 	}
 	const effect = "this leaves you with a bond of %d, which stays locked but gives no vote, because "
-	if len(register.Elect(minBond)) < chain.MaxValidators {
+	if len(system.Elect(minBond)) < chain.MaxValidators {
 		return errorf(CodeNoSeat, effect+"a validator needs at least %d (min_bond): bond %d more, or keep no bond", held, minBond, minBond-held)
 	}
 	needed := slices.Min(slices.Collect(maps.Values(elected))) + 1

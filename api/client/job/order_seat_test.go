@@ -25,16 +25,16 @@ func TestOnlyABondWithoutASeatGetsAWarning(t *testing.T) {
 		"a newcomer ties":       {chain.MaxValidators, 0, order{bond: 200}, "at least 201 to win one: bond 1 more"},
 		"a newcomer outbids":    {chain.MaxValidators, 0, order{bond: 201}, ""},
 	} {
-		register := &chain.Register{Validators: chain.Validators{}}
+		system := &chain.SystemAccount{Validators: chain.Validators{}}
 		for i := range c.others {
-			register.Validators[chain.Address(strconv.Itoa(i))] = 200
+			system.Validators[chain.Address(strconv.Itoa(i))] = 200
 		}
 		if c.held > 0 {
-			register.Validators["me"] = c.held
+			system.Validators["me"] = c.held
 		}
-		register.Bonds = maps.Clone(register.Validators)
+		system.Bonds = maps.Clone(system.Validators)
 		c.order.from = "me"
-		got := c.order.checkSeat(register, 100)
+		got := c.order.checkSeat(system, 100)
 		if (got == nil) != (c.want == "") || got != nil && !strings.Contains(got.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, got, c.want)
 		}

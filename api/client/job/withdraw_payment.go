@@ -12,7 +12,7 @@ import (
 // checkIsRecord returns an error if a transaction has no record to withdraw, because it is an order or a
 // payment without a text.
 func checkIsRecord(ctx context.Context, node *client.Client, t *chain.Transaction) error {
-	if t.To == chain.RegisterAddress {
+	if t.To == chain.SystemAddress {
 		params, err := node.Genesis(ctx)
 		if err != nil {
 			return err
@@ -25,7 +25,7 @@ func checkIsRecord(ctx context.Context, node *client.Client, t *chain.Transactio
 		return nil
 	}
 	advice := "ask the payee to send the coins back"
-	if t.To == chain.RegisterAddress {
+	if t.To == chain.SystemAddress {
 		advice = "nobody owns the system account of this chain, so the coins are lost"
 	}
 	return errorf(CodeNotUndone, "transaction %s is a payment, which no command undoes, even while it is pending: %s", t.ID().Short(), advice)

@@ -70,7 +70,7 @@ func TestWithdrawRefusesAnOrderAndNamesWhatUndoesIt(t *testing.T) {
 		chain.AddWriterOrder(request):               "lp2pnode writer revoke " + string(payee),
 		`{"revoke":"` + string(payee) + `"}`:        "",
 	} {
-		order := chain.Transaction{From: payer, To: chain.RegisterAddress, Data: data}
+		order := chain.Transaction{From: payer, To: chain.SystemAddress, Data: data}
 		if data == "" {
 			order.Amount = 7
 		}
@@ -98,8 +98,8 @@ func TestWithdrawTakesOnlyTheTextOfAPayment(t *testing.T) {
 		"a payment":                        {tx: chain.Transaction{To: payee, Amount: 9}, refusal: CodeNotUndone},
 		"a payment with a text":            {tx: chain.Transaction{To: payee, Amount: 9, Data: "tea"}, warning: CodeNotUndone},
 		"a payment by its subject":         {tx: chain.Transaction{To: payee, Amount: 9, Data: invoice}, subject: "invoice", warning: CodeNotUndone},
-		"a payment to the system account":  {tx: chain.Transaction{To: chain.RegisterAddress, Amount: 9}, refusal: CodeNotUndone},
-		"a text for the system account":    {tx: chain.Transaction{To: chain.RegisterAddress, Amount: 9, Data: "tea"}, warning: CodeNotUndone},
+		"a payment to the system account":  {tx: chain.Transaction{To: chain.SystemAddress, Amount: 9}, refusal: CodeNotUndone},
+		"a text for the system account":    {tx: chain.Transaction{To: chain.SystemAddress, Amount: 9, Data: "tea"}, warning: CodeNotUndone},
 		"a record":                         {tx: chain.Transaction{Data: "tea"}},
 		"a record by its subject":          {tx: chain.Transaction{Data: invoice}, subject: "invoice"},
 		"a transaction without a receiver": {},
@@ -122,7 +122,7 @@ func TestWithdrawTakesOnlyTheTextOfAPayment(t *testing.T) {
 }
 
 func TestRecordWarnsThatItReplacesNoPayment(t *testing.T) {
-	for to, want := range map[chain.Address]Code{payee: CodeNotUndone, chain.RegisterAddress: CodeNotUndone, "": ""} {
+	for to, want := range map[chain.Address]Code{payee: CodeNotUndone, chain.SystemAddress: CodeNotUndone, "": ""} {
 		tx := chain.NewTransaction(chain.Transaction{From: payer, To: to, Data: "tea"})
 		var warning Code
 		o := RecordOptions{Text: "coffee", Subject: tx.ID().String()}
@@ -147,7 +147,7 @@ func TestOrderClaimsNoEffectOnAMinedChain(t *testing.T) {
 }
 
 func TestAnotherKeyLearnsBothReasonsAgainstWithdrawingABond(t *testing.T) {
-	tx := chain.NewTransaction(chain.Transaction{From: payee, To: chain.RegisterAddress, Amount: 9})
+	tx := chain.NewTransaction(chain.Transaction{From: payee, To: chain.SystemAddress, Amount: 9})
 	for want, params := range map[string]chain.Params{"unbond them": stakeChain, "the coins are lost": minedChain} {
 		_, err := Withdraw(t.Context(), nodeWith(t, params, payee, tx), &payerOn{params: params}, tx.ID().String(), "")
 		if codeOf(err) != CodeNotIssuer || !strings.Contains(err.Error(), want) {

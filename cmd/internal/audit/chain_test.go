@@ -59,7 +59,7 @@ func newLedger(consensus string) *ledger {
 		Allocations: map[chain.Address]uint64{}, BlockIntervalMS: 1000, ChainID: "union", Consensus: consensus,
 		InitialDifficulty: 1, MaxBlockBytes: 100_000, MaxDataBytes: 4096, Timestamp: uint64(day(-30).UnixMilli()),
 	}
-	if p.ByTurns() {
+	if p.HasSchedule() {
 		p.Validators = chain.Validators{address(validator): 1}
 	}
 	return ledgerOf(p)
@@ -73,7 +73,7 @@ func ledgerOf(p chain.Params) *ledger {
 func (l *ledger) extend(at time.Time, txs ...*chain.Transaction) *chain.Block {
 	h := l.state.NextHeader(address(validator), "", max(uint64(at.UnixMilli()), l.state.Tip.Timestamp+1000))
 	h.TxCount, h.TxRoot = chain.TxSummary(txs)
-	if h.Hash = h.ComputeHash(); l.rules.Params.ByTurns() {
+	if h.Hash = h.ComputeHash(); l.rules.Params.HasSchedule() {
 		h.Sign(seed(validator))
 	}
 	l.state, l.hashes = l.state.Extend(&h), append(l.hashes, h.Hash[:])

@@ -126,7 +126,7 @@ func (n *memoryNode) settle() {
 
 // end lets the validator end the ledger.
 func (n *memoryNode) end() {
-	tx := n.Rules().Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(ending.Address, 1)}, seed(validator))
+	tx := n.Rules().Sign(chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(ending.Address, 1)}, seed(validator))
 	check(n.SubmitTransaction(context.Background(), must(n.Rules().DecodeTransaction(tx.Raw()))))
 	n.hasEnded = true
 	n.settle()
@@ -142,7 +142,7 @@ func (n *memoryNode) takeMined() []mined {
 }
 
 func (n *memoryNode) order(data string) {
-	tx := n.Rules().Sign(chain.Transaction{To: chain.RegisterAddress, Data: data, Nonce: n.orders}, seed(administrator))
+	tx := n.Rules().Sign(chain.Transaction{To: chain.SystemAddress, Data: data, Nonce: n.orders}, seed(administrator))
 	n.orders++
 	check(n.SubmitTransaction(context.Background(), must(n.Rules().DecodeTransaction(tx.Raw()))))
 	n.settle()

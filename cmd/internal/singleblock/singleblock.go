@@ -38,7 +38,7 @@ func Mine(ctx context.Context, node *client.Client, r Request) (*chain.Block, er
 	if err != nil {
 		return nil, err
 	}
-	if params.ByTurns() {
+	if params.HasSchedule() {
 		return nil, fmt.Errorf("chain %s has no proof of work, because its validators sign the blocks: "+
 			"to put a text into one of them, use lp2pnode record --text", params.ChainID)
 	}

@@ -62,7 +62,7 @@ func Vote(t testing.TB, n *node.Node, key ed25519.PrivateKey) {
 		t.Fatal(err)
 	}
 	order := chain.Transaction{
-		From: addressOf(key), To: chain.RegisterAddress, Nonce: account.NextNonce, Data: chain.ProposeOrder(b.Validator, b.Power),
+		From: addressOf(key), To: chain.SystemAddress, Nonce: account.NextNonce, Data: chain.ProposeOrder(b.Validator, b.Power),
 	}
 	refusal := n.SubmitTransaction(t.Context(), n.Rules().Sign(order, key.Seed()))
 	if _, atTip, _ := n.Ledger().Finality().Validators(); refusal != nil && !ending.HasEnded(atTip) {

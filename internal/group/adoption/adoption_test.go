@@ -39,8 +39,8 @@ func (l *ledger) HasPending() (bool, error) { return len(l.orders) > 0, nil }
 func (l *ledger) HasOrder() (bool, error)   { return len(l.orders) > 0, nil }
 
 func (l *ledger) SubmitOrder(_ context.Context, order string) error {
-	t := &chain.Transaction{From: slices.Min(slices.Collect(maps.Keys(l.validators))), To: chain.RegisterAddress, Data: order}
-	err := errors.Join(l.rules.VerifyOrder(t), l.rules.CheckOrder(t, &chain.Register{Validators: l.validators}))
+	t := &chain.Transaction{From: slices.Min(slices.Collect(maps.Keys(l.validators))), To: chain.SystemAddress, Data: order}
+	err := errors.Join(l.rules.VerifyOrder(t), l.rules.CheckOrder(t, &chain.SystemAccount{Validators: l.validators}))
 	if err == nil {
 		l.orders = append(l.orders, t)
 	}

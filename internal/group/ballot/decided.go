@@ -10,9 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// DecidedIn returns the votes that have passed in a block that is not final yet. The register forgets a vote when it
-// passes, so they are found by comparing the registers before and after that block.
-func DecidedIn(block *chain.Block, before, after *chain.Register) (onValidators, onOrganisations []client.Vote) {
+// DecidedIn returns the votes that have passed in a block that is not final yet. The system account forgets a vote when it
+// passes, so they are found by comparing the system account before and after that block.
+func DecidedIn(block *chain.Block, before, after *chain.SystemAccount) (onValidators, onOrganisations []client.Vote) {
 	validatorOrders, organisationOrders := castIn(block)
 	former := &client.Validators{}
 	for address, power := range before.Validators {
@@ -61,7 +61,7 @@ func castIn(block *chain.Block) (onValidators []cast[chain.Ballot], onOrganisati
 			chain.OrganisationBallot
 			Remove string `json:"remove"`
 		}
-		if t.To != chain.RegisterAddress || json.Unmarshal([]byte(t.Data), &order) != nil {
+		if t.To != chain.SystemAddress || json.Unmarshal([]byte(t.Data), &order) != nil {
 			continue
 		}
 		switch {

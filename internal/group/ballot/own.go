@@ -54,11 +54,11 @@ func (own Votes) Decided(v *client.Validators, all *client.Organisations) (decid
 	return decided
 }
 
-// CastBefore returns those of a validator's open votes that it has cast before a time. The register
+// CastBefore returns those of a validator's open votes that it has cast before a time. The system account
 // keeps no dates, so it looks for them among the orders since then.
 func (own Votes) CastBefore(ctx context.Context, node *client.Client, voter chain.Address, limit time.Time) (Votes, error) {
 	for before := ""; own != (Votes{}); {
-		page, err := node.History(ctx, chain.RegisterAddress, before, 100)
+		page, err := node.History(ctx, chain.SystemAddress, before, 100)
 		if err != nil {
 			return Votes{}, fmt.Errorf("read the governance transactions: %w", err)
 		}

@@ -45,7 +45,7 @@ func (m Member) check() error {
 			return fmt.Errorf("%s: %w", m.Organisation, err)
 		}
 	}
-	if m.Administrator == chain.RegisterAddress || m.Administrator == defaults.ClosedMark {
+	if m.Administrator == chain.SystemAddress || m.Administrator == defaults.ClosedMark {
 		return fmt.Errorf("%s: nobody has the key of %s", m.Organisation, m.Administrator)
 	}
 	if err := checkAddresses(m.Addresses); err != nil {

@@ -26,7 +26,7 @@ func SaveFirstWriter(disk vfs.FS, dir string, rules *chain.Rules, organisation s
 	if err != nil {
 		return err
 	}
-	tx, err := signer.Transaction(rules, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)}, admin)
+	tx, err := signer.Transaction(rules, chain.Transaction{To: chain.SystemAddress, Data: chain.AddWriterOrder(request)}, admin)
 	if err != nil {
 		return err
 	}

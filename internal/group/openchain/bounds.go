@@ -33,7 +33,7 @@ const (
 	// A node checks and relays each vote of each validator.
 	maxValidators = 32
 
-	// Each epoch begins with an election among all bonds, and unbonded coins stay in the register until they are due.
+	// Each epoch begins with an election among all bonds, and unbonded coins stay in the system account until they are due.
 	minEpochBlocks     = 200
 	maxUnbondingBlocks = 1_400_000
 )
@@ -45,7 +45,7 @@ var ErrBeyondBounds = errors.New("its chain could cost this machine more than a 
 // these valid parameters from a peer.
 func CheckBounds(p chain.Params) error {
 	const unbounded = ^uint64(0)
-	isMined := !p.ByTurns()
+	isMined := !p.HasSchedule()
 	isStaked := p.Consensus == "stake"
 	for _, b := range []struct {
 		applies        bool

@@ -77,7 +77,7 @@ type replacer struct {
 // chooseSlots takes the producer's latest slots, so that the timestamps are close to the truth.
 func (r *replacer) chooseSlots() error {
 	params, parent := &r.rules.Params, &r.state.Tip
-	if !params.ByTurns() {
+	if !params.HasSchedule() {
 		return nil
 	}
 	validators, err := chain.ReadValidators(r.account)
@@ -161,7 +161,7 @@ func (r *replacer) replaceNext(ctx context.Context) (*chain.Block, error) {
 
 func (r *replacer) nextTimestamp() (uint64, error) {
 	params, parent := &r.rules.Params, &r.state.Tip
-	if !params.ByTurns() {
+	if !params.HasSchedule() {
 		now, left := max(uint64(r.Now().UnixMilli()), parent.Timestamp), r.last-parent.Height
 		step := min(params.BlockIntervalMS, (now-parent.Timestamp)/left)
 		return max(parent.Timestamp+1, now-(left-1)*step), nil
@@ -175,10 +175,10 @@ func (r *replacer) nextTimestamp() (uint64, error) {
 		return 0, err
 	}
 	after := max(r.after, parent.Timestamp)
-	if r.rules.VerifyTurn(version, validators, &chain.Header{Miner: r.Address, Height: parent.Height + 1, Timestamp: after + 1}) == nil {
+	if r.rules.VerifySchedule(version, validators, &chain.Header{Miner: r.Address, Height: parent.Height + 1, Timestamp: after + 1}) == nil {
 		return after + 1, nil
 	}
-	timestamp, ok := params.NextTurn(validators, r.Address, after)
+	timestamp, ok := params.NextSlot(validators, r.Address, after)
 	if !ok {
 		return 0, r.noValidator()
 	}
@@ -215,7 +215,7 @@ func (r *replacer) execute(height uint64, candidates []*chain.Transaction) (txs 
 		} else if err != nil {
 			return nil, -1, err
 		}
-		if t.To == chain.RegisterAddress && r.rules.Params.ByTurns() {
+		if t.To == chain.SystemAddress && r.rules.Params.HasSchedule() {
 			if validators, err := chain.ReadValidators(overlay.Get); err != nil || validators[r.Address] == 0 {
 				return nil, i, err
 			}
@@ -231,13 +231,13 @@ func (r *replacer) validators() (chain.Validators, error) {
 	if err != nil || r.rules.Params.Consensus != "stake" {
 		return validators, err
 	}
-	register, err := chain.ReadRegister(r.account)
+	system, err := chain.ReadSystemAccount(r.account)
 	if err != nil {
 		return nil, err
 	}
 	bonded := chain.Validators{}
 	for a := range validators {
-		if bond := register.Bonds[a]; bond > 0 {
+		if bond := system.Bonds[a]; bond > 0 {
 			bonded[a] = bond
 		}
 	}

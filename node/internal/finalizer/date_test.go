@@ -45,7 +45,7 @@ func TestOnlyAnEmptyBlockCanBeTheLast(t *testing.T) {
 	n := openValidator(t, vfs.NewMem())
 	n.decide()
 	after := chain.Validators{n.address: 1, ending.Address: 1}
-	vote := n.mineTransaction(chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(ending.Address, 1)}, after)
+	vote := n.mineTransaction(chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(ending.Address, 1)}, after)
 	n.decide()
 	if n.ledger.Final().Height >= vote.Height {
 		t.Fatal("the block of the deciding vote is final, so that vote gets no receipt")

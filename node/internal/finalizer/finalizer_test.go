@@ -191,7 +191,7 @@ func (n *validatorNode) proposePower(power uint64) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), power), Nonce: account.NextNonce}
+	order := chain.Transaction{To: chain.SystemAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), power), Nonce: account.NextNonce}
 	if _, err := n.ledger.Transactions().AddTransaction(chain.Source{}, rules.Sign(order, n.seed)); err != nil {
 		n.t.Fatal(err)
 	}

@@ -97,14 +97,14 @@ func (w *Watcher) organisationsAt(height uint64) (map[string]chain.Address, erro
 		return nil, nil
 	}
 	st := w.cfg.Store
-	atTip, err := st.Account(chain.RegisterAddress)
+	atTip, err := st.Account(chain.SystemAddress)
 	if err != nil {
 		return nil, err
 	}
 	account := atTip
 	var before *store.TxPos
 	for {
-		latest, err := st.History(chain.RegisterAddress, before, 1)
+		latest, err := st.History(chain.SystemAddress, before, 1)
 		if err != nil {
 			return nil, err
 		}
@@ -116,25 +116,25 @@ func (w *Watcher) organisationsAt(height uint64) (map[string]chain.Address, erro
 			return nil, err
 		}
 		for _, change := range diff {
-			if change.Address == chain.RegisterAddress {
+			if change.Address == chain.SystemAddress {
 				account = change.Old
 			}
 		}
 		before = &store.TxPos{Height: latest[0].Height}
 	}
 	// A reorg may have taken a block away after its change was read, and before it could be undone.
-	again, err := st.Account(chain.RegisterAddress)
+	again, err := st.Account(chain.SystemAddress)
 	if err != nil {
 		return nil, err
 	}
 	if again != atTip {
 		return nil, errors.New("the system account has changed meanwhile")
 	}
-	register, err := chain.ReadRegister(func(chain.Address) (chain.Account, error) { return account, nil })
+	system, err := chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return account, nil })
 	if err != nil {
 		return nil, err
 	}
-	return register.Organisations, nil
+	return system.Organisations, nil
 }
 
 func organisationChanges(before, after map[string]chain.Address) (changes []string) {

@@ -26,14 +26,14 @@ func (h history) History(_ chain.Address, before *store.TxPos, _ int) ([]store.L
 }
 
 func (h history) UndoData(block chain.Hash) (chain.Diff, error) {
-	return chain.Diff{{Address: chain.RegisterAddress, Old: h[block[0]-1]}}, nil
+	return chain.Diff{{Address: chain.SystemAddress, Old: h[block[0]-1]}}, nil
 }
 
 func TestEachChangeIsLoggedOnceWhenItIsFinal(t *testing.T) {
 	a := chain.AddressOf(bytes.Repeat([]byte{1}, 32))
 	b := chain.AddressOf(bytes.Repeat([]byte{2}, 32))
 	type keys = map[string]chain.Address
-	registers := []chain.Register{
+	systemAccounts := []chain.SystemAccount{
 		{Validators: chain.Validators{a: 1}, Organisations: keys{"north": a}},
 		{Validators: chain.Validators{a: 1}, Organisations: keys{"north": a, "east": b}},
 		{Validators: chain.Validators{a: 2, b: 1}, Organisations: keys{"north": a, "east": b}},
@@ -42,7 +42,7 @@ func TestEachChangeIsLoggedOnceWhenItIsFinal(t *testing.T) {
 		{Validators: chain.Validators{a: 2, ending.Address: 9}, Organisations: keys{"north": b, "east": ""}},
 	}
 	var blocks history
-	for _, r := range registers {
+	for _, r := range systemAccounts {
 		data, err := canonical.Marshal(r)
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestEachChangeIsLoggedOnceWhenItIsFinal(t *testing.T) {
 		Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: blocks, HasOrganisations: true,
 		IsSynced: func() bool { return !isSyncing },
 		Final: func() chain.Final {
-			return chain.Final{Cursor: chain.Cursor{Height: final}, ProofStart: chain.ProofStart{Validators: registers[final].Validators}}
+			return chain.Final{Cursor: chain.Cursor{Height: final}, ProofStart: chain.ProofStart{Validators: systemAccounts[final].Validators}}
 		},
 	}
 	w := New(cfg)

@@ -76,7 +76,7 @@ func (f *Facts) growthFix(s *usage.Sample, producers []usage.Share) string {
 // own part. Stepping in for those that are offline gives it less.
 func (f *Facts) producesTooMuch(producer usage.Share) bool {
 	validators := f.Disk.Validators
-	if !f.Params.ByTurns() || len(validators) < 2 {
+	if !f.Params.HasSchedule() || len(validators) < 2 {
 		return false
 	}
 	due := float64(validators[chain.Address(producer.Name)]) / float64(validators.Total())

@@ -77,7 +77,7 @@ func Checks(f *Facts) []Check {
 	if f.Finality != nil {
 		checks = append(checks, CheckFinality(f))
 	}
-	if f.validates() && f.Params.ByTurns() {
+	if f.validates() && f.Params.HasSchedule() {
 		checks = append(checks, CheckInclusion(f))
 	}
 	for _, cause := range f.probed(condition.Readiness) {

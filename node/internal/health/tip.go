@@ -40,7 +40,7 @@ func checkTip(f *Facts) Check {
 func whyNoBlocks(f *Facts) (cause, fix string) {
 	m := &f.Mining
 	switch {
-	case f.Params.ByTurns():
+	case f.Params.HasSchedule():
 		return "no validator produces blocks, or this node does not receive them", "check that this node has peers, and that the validators run (lp2pnode validator list)"
 	case !m.On:
 		return "nobody mines fast enough, or this node does not receive the blocks", "start mining on a node (lp2pnode --mine), and check that this one has peers"
@@ -64,7 +64,7 @@ const StartTime = time.Minute
 // warnMining is only about proof of work, because a node that does not produce in turns may simply be no validator.
 func warnMining(f *Facts) []Check {
 	isPaused := f.Running && f.Mining.Paused != "" && !f.Mining.Resting
-	hasReason := f.Has(condition.NotSynced) || f.Uptime < StartTime || f.Params.ByTurns()
+	hasReason := f.Has(condition.NotSynced) || f.Uptime < StartTime || f.Params.HasSchedule()
 	if !isPaused || hasReason || f.Mining.PausedByUser {
 		return nil
 	}

@@ -229,7 +229,7 @@ func (m *measurement) addBody(hash chain.Hash, times float64) error {
 	var bytes float64
 	for _, t := range b.Transactions {
 		bytes += times * storedPerRawByte * float64(len(t.Raw()))
-		if t.To == chain.RegisterAddress { // An order is no record.
+		if t.To == chain.SystemAddress { // An order is no record.
 			continue
 		}
 		name, err := m.nameOf(t.From)

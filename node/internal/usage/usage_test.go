@@ -59,7 +59,7 @@ func (r reader) Block(hash chain.Hash) (*chain.Block, error) {
 	for range count {
 		t := record(writer)
 		if t.From == r.orderer {
-			t = chain.NewTransaction(chain.Transaction{From: t.From, To: chain.RegisterAddress, Data: t.Data})
+			t = chain.NewTransaction(chain.Transaction{From: t.From, To: chain.SystemAddress, Data: t.Data})
 		}
 		b.Transactions = append(b.Transactions, t)
 	}

@@ -57,7 +57,7 @@ func (v *Verifier) Verify(r *chain.Receipt) error {
 	}
 	for _, h := range []*chain.Header{&r.Header, &r.Tip} {
 		isSigned := h.Signature != chain.Signature{}
-		if isSigned != v.rules.Params.ByTurns() {
+		if isSigned != v.rules.Params.HasSchedule() {
 			return fmt.Errorf("header %d is not one of a chain with consensus %s", h.Height, v.rules.Params.Consensus)
 		}
 	}
@@ -67,7 +67,7 @@ func (v *Verifier) Verify(r *chain.Receipt) error {
 // verifyWriter checks that a receipt proves its sender's organisation, unless protocol §12.12 leaves that out.
 func (v *Verifier) verifyWriter(r *chain.Receipt) error {
 	name, err := v.rules.Organisation(r)
-	isNeeded := v.rules.Params.Organisations != nil && r.Transaction.To != chain.RegisterAddress
+	isNeeded := v.rules.Params.Organisations != nil && r.Transaction.To != chain.SystemAddress
 	if err == nil && name == "" && isNeeded {
 		return errors.New("it lacks the proof of its writer's organisation")
 	}

@@ -118,7 +118,7 @@ func TestReceiptHasToProveItsWriterUnlessTheProtocolLeavesThatOut(t *testing.T) 
 		key     byte
 		to      chain.Address
 		isValid bool
-	}{"a writer": {3, "", false}, "an administrator of the genesis": {2, "", true}, "an order": {1, chain.RegisterAddress, true}} {
+	}{"a writer": {3, "", false}, "an administrator of the genesis": {2, "", true}, "an order": {1, chain.SystemAddress, true}} {
 		r := receipt(rules, 1)
 		r.Transaction = *rules.Sign(chain.Transaction{To: c.to, Data: "x"}, seed(c.key))
 		if err := New(rules).Verify(r); (err == nil) != c.isValid {

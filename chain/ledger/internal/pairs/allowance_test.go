@@ -109,11 +109,11 @@ func (f *flood) next() (by chain.Address, at uint64) {
 	at = math.MaxUint64
 	for _, me := range []chain.Address{"a", "b", "c", "d"} {
 		f.view.Me = me
-		turn := Turn{Timestamp: f.view.Tip.Timestamp + 1}
+		turn := Plan{Timestamp: f.view.Tip.Timestamp + 1}
 		if p := f.policies[me]; p != nil {
 			turn, _ = p.Next(f.view)
 		} else if f.view.Validators.PairOwner(f.view.Tip.Height+1) != me {
-			turn.Timestamp, _ = f.params.NextTurn(f.view.Validators, me, f.view.Tip.Timestamp)
+			turn.Timestamp, _ = f.params.NextSlot(f.view.Validators, me, f.view.Tip.Timestamp)
 		}
 		if turn.Timestamp < at {
 			by = me

@@ -72,8 +72,8 @@ func (v *View) at(t time.Time) uint64 {
 	return uint64(max(0, int64(v.Clock)+t.UnixMilli()-v.Now.UnixMilli()))
 }
 
-// Turn is a validator's next block.
-type Turn struct {
+// Plan is a validator's next block.
+type Plan struct {
 	Timestamp uint64 // the validator waits for it, and plans again if anything changes meanwhile
 	Empty     bool   // the block completes the validator's own pair, so it gets no transactions
 }
@@ -166,22 +166,22 @@ func (p *Policy) Notarized(height uint64, now time.Time) {
 
 // Next returns the validator's next block on the tip, or false if it is no validator. The caller produces it only
 // if it has transactions, or if an empty block is needed.
-func (p *Policy) Next(v View) (Turn, bool) {
+func (p *Policy) Next(v View) (Plan, bool) {
 	if v.Validators[v.Me] == 0 {
-		return Turn{}, false
+		return Plan{}, false
 	}
 	p.noteRecords(&v)
 	p.noteServed(&v)
 	tip, owner := v.Tip, v.Validators.PairOwner(v.Tip.Height+1)
 	if p.completesOwnPair(&v, owner) {
-		return Turn{Timestamp: tip.Timestamp + 1, Empty: true}, true
+		return Plan{Timestamp: tip.Timestamp + 1, Empty: true}, true
 	}
 	if !v.Pool.Includable && !tip.IsOpen() { // Otherwise empty blocks would follow each other as fast as the votes.
 		return p.slotFrom(&v, 0)
 	}
 	ready := p.ready(&v)
 	if owner == v.Me {
-		return Turn{Timestamp: max(min(ready, p.deadline(&v)), v.Clock, tip.Timestamp+1)}, true
+		return Plan{Timestamp: max(min(ready, p.deadline(&v)), v.Clock, tip.Timestamp+1)}, true
 	}
 	return p.slotFrom(&v, min(p.stepIn(&v, owner, ready), p.deadline(&v)))
 }
@@ -326,8 +326,8 @@ func (p *Policy) deadline(v *View) uint64 {
 }
 
 // slotFrom returns the validator's first slot that begins at a time or later. A slot can be used until half of it is over.
-func (p *Policy) slotFrom(v *View, from uint64) (Turn, bool) {
+func (p *Policy) slotFrom(v *View, from uint64) (Plan, bool) {
 	after := max(from-min(from, 1), v.Clock-min(v.Clock, p.params.MaxAheadMS()), v.Tip.Timestamp)
-	timestamp, ok := p.params.NextTurn(v.Validators, v.Me, after)
-	return Turn{Timestamp: timestamp}, ok
+	timestamp, ok := p.params.NextSlot(v.Validators, v.Me, after)
+	return Plan{Timestamp: timestamp}, ok
 }

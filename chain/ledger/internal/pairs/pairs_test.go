@@ -66,7 +66,7 @@ func (w *world) pairsUntil(owner bool, txs uint64) {
 
 func (w *world) notarize() { w.Notarized(w.view.Tip.Height, w.view.Now) }
 
-func (w *world) next() Turn {
+func (w *world) next() Plan {
 	turn, ok := w.Next(w.view)
 	if !ok {
 		w.t.Fatal("the validator has no turn")
@@ -83,7 +83,7 @@ func (w *world) wantAt(timestamp uint64) {
 
 func (w *world) wantSlotFrom(from uint64) {
 	w.t.Helper()
-	timestamp, _ := w.params.NextTurn(w.view.Validators, "a", from-1)
+	timestamp, _ := w.params.NextSlot(w.view.Validators, "a", from-1)
 	w.wantAt(timestamp)
 }
 
@@ -93,7 +93,7 @@ func TestOwnerProducesAtOnceAndCompletesItsPair(t *testing.T) {
 	w.record(100)
 	w.wantAt(start + 3)
 	w.block("a", 1)
-	if got := w.next(); got != (Turn{Timestamp: start + 4, Empty: true}) {
+	if got := w.next(); got != (Plan{Timestamp: start + 4, Empty: true}) {
 		t.Errorf("want an empty second half 1 ms later, got %+v", got)
 	}
 }

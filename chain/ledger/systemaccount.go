@@ -2,17 +2,17 @@ package ledger
 
 import "github.com/lp2pnode/lp2pnode/chain"
 
-// tipRegister answers the pool's questions about the register at the tip. It parses the register
+// tipSystemAccount answers the pool's questions about the system account at the tip. It parses the system account
 // once after each change. Its methods need the ledger's lock.
-type tipRegister struct {
+type tipSystemAccount struct {
 	ledger     *Ledger
 	account    chain.Account // from which the other fields were read
 	overlay    *chain.Overlay
 	validators chain.Validators
 }
 
-func (r *tipRegister) update() error {
-	account, err := r.ledger.accounts.get(chain.RegisterAddress)
+func (r *tipSystemAccount) update() error {
+	account, err := r.ledger.accounts.get(chain.SystemAddress)
 	if err != nil || account.Data == r.account.Data {
 		return err
 	}
@@ -23,14 +23,14 @@ func (r *tipRegister) update() error {
 	return nil
 }
 
-// isValidator implements mempool.Config.IsValidator. If the register cannot be read, checkOrder
+// isValidator implements mempool.Config.IsValidator. If the system account cannot be read, checkOrder
 // returns the error.
-func (r *tipRegister) isValidator(a chain.Address) bool {
+func (r *tipSystemAccount) isValidator(a chain.Address) bool {
 	return r.update() == nil && r.validators[a] > 0
 }
 
 // checkOrder implements mempool.Config.CheckOrder.
-func (r *tipRegister) checkOrder(t *chain.Transaction) error {
+func (r *tipSystemAccount) checkOrder(t *chain.Transaction) error {
 	if err := r.update(); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (r *tipRegister) checkOrder(t *chain.Transaction) error {
 }
 
 // checkWriter implements mempool.Config.CheckWriter.
-func (r *tipRegister) checkWriter(a chain.Address, account chain.Account) error {
+func (r *tipSystemAccount) checkWriter(a chain.Address, account chain.Account) error {
 	if err := r.update(); err != nil {
 		return err
 	}

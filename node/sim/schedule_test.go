@@ -12,8 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 )
 
-// turnsConfig returns a LAN of four validators that take turns to make a block.
-func turnsConfig(interval time.Duration) Config {
+// scheduleConfig returns a LAN of four validators that take turns to make a block.
+func scheduleConfig(interval time.Duration) Config {
 	p := ToyChain(1)
 	p.Consensus, p.RetargetWindow, p.InitialDifficulty, p.BlockIntervalMS = "authority", 0, 1, uint64(interval.Milliseconds())
 	return Config{Nodes: 4, Validators: 4, Seed: 1, Latencies: simnet.OneLAN(), HashPower: EqualPower(1), Chain: p}
@@ -42,7 +42,7 @@ func TestValidatorsFillTheirSlots(t *testing.T) {
 		t.Run(interval.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const slots = 100
-				s := New(t, turnsConfig(interval))
+				s := New(t, scheduleConfig(interval))
 				time.Sleep(5 * time.Second) // they connect
 				if made := s.runSlots(slots); len(made) != slots {
 					t.Errorf("want a block in each of %d slots, got %d", slots, len(made))
@@ -79,7 +79,7 @@ func TestGreedyValidatorGetsItsShare(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		const slots = 200
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		early := time.Duration(cfg.Chain.MaxAheadMS())*time.Millisecond - 10*time.Millisecond
 		cfg.Clock = func(i int) time.Duration { return []time.Duration{early, 0, 0, 0}[i] }
 		s := New(t, cfg)
@@ -97,25 +97,25 @@ func TestGreedyValidatorGetsItsShare(t *testing.T) {
 }
 
 // TestLiarsLoseTheirStake runs a validator that contradicts itself. The others prove it to the
-// register, and from the next epoch on the liar is not a validator.
+// system account, and from the next epoch on the liar is not a validator.
 func TestLiarsLoseTheirStake(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		cfg := turnsConfig(time.Second)
+		cfg := scheduleConfig(time.Second)
 		cfg.Chain.Consensus, cfg.Chain.EpochBlocks, cfg.Chain.MinBond, cfg.Chain.UnbondingBlocks = "stake", 20, 1, 40
 		cfg.Bad = []Behaviour{LyingValidators()}
 		s := New(t, cfg)
 		time.Sleep(time.Minute)
 		liar := s.Bad[0].address
-		register, err := chain.ReadRegister(s.Nodes[0].Node.Store().Account)
+		system, err := chain.ReadSystemAccount(s.Nodes[0].Node.Store().Account)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Contains(register.Slashed, liar) || register.Bonds[liar] > 0 || register.Validators[liar] > 0 {
-			t.Errorf("want the liar %s slashed and no validator, got %+v", liar, register)
+		if !slices.Contains(system.Slashed, liar) || system.Bonds[liar] > 0 || system.Validators[liar] > 0 {
+			t.Errorf("want the liar %s slashed and no validator, got %+v", liar, system)
 		}
-		if len(register.Validators) != 4 {
-			t.Errorf("want the 4 honest validators, got %v", register.Validators)
+		if len(system.Validators) != 4 {
+			t.Errorf("want the 4 honest validators, got %v", system.Validators)
 		}
 		s.RequireFinal(5 * time.Second)
 		s.CheckAll()

@@ -12,16 +12,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
-// RegisterAddress is the account that keeps the validators of a chain (protocol §12.2).
+// SystemAddress is the account that keeps the validators of a chain (protocol §12.2).
 // Nobody has its key.
-var RegisterAddress = func() Address {
+var SystemAddress = func() Address {
 	key := sha256.Sum256([]byte("lp2p register"))
 	return AddressOf(key[:])
 }()
 
-// Register is what the account of RegisterAddress holds in its data (protocol §12.2). With
+// SystemAccount is what the account of SystemAddress holds in its data (protocol §12.2). With
 // consensus stake, the balance of the account is the sum of all bonds and unbonding amounts.
-type Register struct {
+type SystemAccount struct {
 	Ballots map[Address]Ballot `json:"ballots"` // by voter; not with stake
 	Bonds   map[Address]uint64 `json:"bonds"`
 
@@ -45,18 +45,18 @@ type Unbonding struct {
 	Height  uint64  `json:"height"`
 }
 
-// ReadRegister returns the register at some block of a chain with validators. Where only
+// ReadSystemAccount returns the system account at some block of a chain with validators. Where only
 // the validators matter, ReadValidators is much cheaper.
-func ReadRegister(accounts Accounts) (*Register, error) {
-	a, err := accounts(RegisterAddress)
+func ReadSystemAccount(accounts Accounts) (*SystemAccount, error) {
+	a, err := accounts(SystemAddress)
 	if err != nil {
 		return nil, fmt.Errorf("read the system account: %w", err)
 	}
-	return parseRegister(a.Data)
+	return parseSystemAccount(a.Data)
 }
 
-func parseRegister(data string) (*Register, error) {
-	r := &Register{}
+func parseSystemAccount(data string) (*SystemAccount, error) {
+	r := &SystemAccount{}
 	if err := canonical.Unmarshal([]byte(data), r); err != nil {
 		return nil, fmt.Errorf("read the system account: %w", err)
 	}
@@ -64,9 +64,9 @@ func parseRegister(data string) (*Register, error) {
 }
 
 // ReadValidators returns the validators at some block of a chain that has them. It reads
-// nothing else of the register, which can hold thousands of bonds.
+// nothing else of the system account, which can hold thousands of bonds.
 func ReadValidators(accounts Accounts) (Validators, error) {
-	a, err := accounts(RegisterAddress)
+	a, err := accounts(SystemAddress)
 	if err != nil {
 		return nil, fmt.Errorf("read the validators: %w", err)
 	}
@@ -91,7 +91,7 @@ type Ballot struct {
 // ProposeOrder returns the data of an order with which a validator votes to give somebody a
 // power, or to remove it with power 0. Consensus is pow or authority.
 //
-// An order is a transaction to RegisterAddress (protocol §12.2). Its amount is 0. With
+// An order is a transaction to SystemAddress (protocol §12.2). Its amount is 0. With
 // consensus stake, a transaction with an amount and without data adds to the sender's bond.
 func ProposeOrder(validator Address, power uint64) string {
 	return string(mustMarshal(Ballot{power, validator}))
@@ -122,7 +122,7 @@ type (
 	}
 )
 
-// VerifyOrder applies the conditions of an order that do not depend on the register,
+// VerifyOrder applies the conditions of an order that do not depend on the system account,
 // signatures in evidence included. It accepts all transactions that are not orders. An error
 // matches ErrInvalidState: no block can ever hold t.
 func (r *Rules) VerifyOrder(t *Transaction) error {
@@ -138,19 +138,19 @@ func (r *Rules) VerifyOrder(t *Transaction) error {
 	return c.err
 }
 
-// CheckOrder applies the conditions of an order that depend on the register, to one that
+// CheckOrder applies the conditions of an order that depend on the system account, to one that
 // VerifyOrder has accepted. An error matches ErrInvalidState. The orders about organisations
 // depend on accounts too, so only Overlay.AdmitOrder checks them.
-func (r *Rules) CheckOrder(t *Transaction, register *Register) error {
+func (r *Rules) CheckOrder(t *Transaction, system *SystemAccount) error {
 	c := checker{kind: ErrInvalidState}
 	if order := r.decodeOrder(&c, t); order != nil {
-		r.checkOrder(&c, register, t.From, order)
+		r.checkOrder(&c, system, t.From, order)
 	}
 	return c.err
 }
 
 // decodeOrder returns a bond, *unbond, *evidence, *Ballot, *adoption or organisationOrder; nil if t is not an
-// order of this chain, or one that breaks a condition that depends neither on the register nor on a
+// order of this chain, or one that breaks a condition that depends neither on the system account nor on a
 // signature.
 func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 	stake := r.Params.Consensus == "stake"
@@ -176,22 +176,22 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 	case r.Params.allowsPairs() && t.IsAdoption():
 		o, want = &adoption{}, `{"rules":n,"signatures":{address:signature,…}} as data`
 	default:
-		holds(c, RuleRegister, false, want, fmt.Sprintf("amount %d and data %q", t.Amount, t.Data))
+		holds(c, RuleSystemAccount, false, want, fmt.Sprintf("amount %d and data %q", t.Amount, t.Data))
 		return nil
 	}
 	if err := canonical.Unmarshal([]byte(t.Data), o); err != nil {
-		holds(c, RuleRegister, false, want+", in canonical form", err)
+		holds(c, RuleSystemAccount, false, want+", in canonical form", err)
 		return nil
 	}
-	ok := holds(c, RuleRegister, t.Amount == 0, "amount 0 in a governance transaction with data", t.Amount)
+	ok := holds(c, RuleSystemAccount, t.Amount == 0, "amount 0 in a governance transaction with data", t.Amount)
 	switch o := o.(type) {
 	case *Ballot:
-		ok = ok && atMost(c, RuleRegister, o.Power, MaxPower, "as power") &&
-			holds(c, RuleRegister, o.Validator != "" && o.Validator != RegisterAddress, "the address of a node as validator", o.Validator)
+		ok = ok && atMost(c, RuleSystemAccount, o.Power, MaxPower, "as power") &&
+			holds(c, RuleSystemAccount, o.Validator != "" && o.Validator != SystemAddress, "the address of a node as validator", o.Validator)
 	case *adoption:
-		ok = ok && holds(c, RuleRegister, o.Rules == PairRules, "rules 2, since this program knows no later ones", o.Rules)
+		ok = ok && holds(c, RuleSystemAccount, o.Rules == PairRules, "rules 2, since this program knows no later ones", o.Rules)
 	case *unbond:
-		ok = ok && atLeast(c, RuleRegister, o.Units, 1, "coin to unbond")
+		ok = ok && atLeast(c, RuleSystemAccount, o.Units, 1, "coin to unbond")
 	case *evidence:
 		ok = ok && o.checkForm(c)
 	case organisationOrder:
@@ -206,10 +206,10 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 func (e *evidence) checkForm(c *checker) bool {
 	a, b := &e.Votes[0], &e.Votes[1]
 	if err := cmp.Or(a.checkForm(), b.checkForm()); err != nil {
-		return holds(c, RuleRegister, false, "two votes of the right form", err)
+		return holds(c, RuleSystemAccount, false, "two votes of the right form", err)
 	}
-	return holds(c, RuleRegister, a.Contradicts(b), "two votes that contradict each other", "others") &&
-		holds(c, RuleRegister, string(a.Canonical()) < string(b.Canonical()), "the votes in ascending order of their bytes", "the other order")
+	return holds(c, RuleSystemAccount, a.Contradicts(b), "two votes that contradict each other", "others") &&
+		holds(c, RuleSystemAccount, string(a.Canonical()) < string(b.Canonical()), "the votes in ascending order of their bytes", "the other order")
 }
 
 func (e *evidence) verify(c *checker, genesis Hash) bool {
@@ -218,33 +218,33 @@ func (e *evidence) verify(c *checker, genesis Hash) bool {
 	if err != nil {
 		got = err.Error()
 	}
-	return holds(c, RuleRegister, err == nil, "two votes signed for this chain and for the set of validators in the evidence", got)
+	return holds(c, RuleSystemAccount, err == nil, "two votes signed for this chain and for the set of validators in the evidence", got)
 }
 
-// openRegister returns the register's account and its data, which it parses once.
-func (o *Overlay) openRegister() (Account, error) {
-	a, err := o.get(RegisterAddress)
-	if err == nil && o.register == nil {
-		o.register, err = parseRegister(a.Data)
+// openSystemAccount returns the system account and its data, which it parses once.
+func (o *Overlay) openSystemAccount() (Account, error) {
+	a, err := o.get(SystemAddress)
+	if err == nil && o.system == nil {
+		o.system, err = parseSystemAccount(a.Data)
 	}
 	return a, err
 }
 
-// changeRegister sets the register's account. Its data is written by flush, so that a block
+// changeSystemAccount sets the system account. Its data is written by flush, so that a block
 // with many orders writes thousands of bonds only once.
-func (o *Overlay) changeRegister(old, now Account) {
-	o.set(RegisterAddress, old, now)
+func (o *Overlay) changeSystemAccount(old, now Account) {
+	o.set(SystemAddress, old, now)
 	o.stale = true
 }
 
-// applyOrder executes a transaction to the register. from is its sender before, and paid
+// applyOrder executes a transaction to the system account. from is its sender before, and paid
 // after it.
 func (o *Overlay) applyOrder(c *checker, t *Transaction, from, paid Account) error {
 	order := o.rules.decodeOrder(c, t)
 	if order == nil {
 		return nil
 	}
-	old, err := o.openRegister()
+	old, err := o.openSystemAccount()
 	if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (o *Overlay) applyOrder(c *checker, t *Transaction, from, paid Account) err
 		*c = own
 		return err
 	}
-	r, now := o.register, old
+	r, now := o.system, old
 	if !o.rules.checkOrder(c, r, t.From, order) || c.err != nil {
 		return nil
 	}
@@ -282,39 +282,39 @@ func (o *Overlay) applyOrder(c *checker, t *Transaction, from, paid Account) err
 		r.setBond(t.From, r.Bonds[t.From]+t.Amount)
 	}
 	o.set(t.From, from, paid)
-	o.changeRegister(old, now)
+	o.changeSystemAccount(old, now)
 	return nil
 }
 
-// checkOrder applies the conditions of a decoded order that depend on the register.
-func (r *Rules) checkOrder(c *checker, register *Register, from Address, order any) bool {
+// checkOrder applies the conditions of a decoded order that depend on the system account.
+func (r *Rules) checkOrder(c *checker, system *SystemAccount, from Address, order any) bool {
 	if a, ok := order.(*adoption); ok {
-		return r.checkAdoption(c, register, from, a)
+		return r.checkAdoption(c, system, from, a)
 	}
-	return register.check(c, from, order)
+	return system.check(c, from, order)
 }
 
-// check is checkOrder for the orders that need nothing but the register. It leaves out
+// check is checkOrder for the orders that need nothing but the system account. It leaves out
 // signatures, which are expensive. (With a method for each type of order, every transaction
 // of a chain without validators would allocate a checker.)
-func (r *Register) check(c *checker, from Address, order any) bool {
+func (r *SystemAccount) check(c *checker, from Address, order any) bool {
 	switch order := order.(type) {
 	case *Ballot:
 		return r.checkBallot(c, from, *order)
 	case *unbond:
-		return atMost(c, RuleRegister, order.Units, r.Bonds[from], "coins, which are the sender's bond")
+		return atMost(c, RuleSystemAccount, order.Units, r.Bonds[from], "coins, which are the sender's bond")
 	case *evidence:
 		accused := order.Votes[0].From
-		return holds(c, RuleRegister, !r.isSlashed(accused), "evidence against somebody who was not slashed before", accused) &&
-			holds(c, RuleRegister, r.holdings(accused) > 0, "evidence against somebody with a bond or an unbonding amount", accused)
+		return holds(c, RuleSystemAccount, !r.isSlashed(accused), "evidence against somebody who was not slashed before", accused) &&
+			holds(c, RuleSystemAccount, r.holdings(accused) > 0, "evidence against somebody with a bond or an unbonding amount", accused)
 	case bond:
-		return holds(c, RuleRegister, !r.isSlashed(from), "a sender who was never slashed: bond from another account", from) &&
-			atMost(c, RuleRegister, r.Bonds[from]+uint64(order), MaxPower, "coins as the sender's bond")
+		return holds(c, RuleSystemAccount, !r.isSlashed(from), "a sender who was never slashed: bond from another account", from) &&
+			atMost(c, RuleSystemAccount, r.Bonds[from]+uint64(order), MaxPower, "coins as the sender's bond")
 	}
 	return false
 }
 
-func (r *Register) checkBallot(c *checker, from Address, b Ballot) bool {
+func (r *SystemAccount) checkBallot(c *checker, from Address, b Ballot) bool {
 	size := uint64(len(r.Validators))
 	if r.Validators[b.Validator] > 0 {
 		size--
@@ -322,16 +322,16 @@ func (r *Register) checkBallot(c *checker, from Address, b Ballot) bool {
 	if b.Power > 0 {
 		size++
 	}
-	return holds(c, RuleRegister, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
-		holds(c, RuleRegister, b.Power != r.Validators[b.Validator], "another power than the validator has already", b.Power) &&
-		atLeast(c, RuleRegister, size, 1, "validators after the change") &&
-		atMost(c, RuleRegister, size, MaxValidators, "validators after the change") &&
-		holds(c, RuleRegister, r.Ballots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
+	return holds(c, RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
+		holds(c, RuleSystemAccount, b.Power != r.Validators[b.Validator], "another power than the validator has already", b.Power) &&
+		atLeast(c, RuleSystemAccount, size, 1, "validators after the change") &&
+		atMost(c, RuleSystemAccount, size, MaxValidators, "validators after the change") &&
+		holds(c, RuleSystemAccount, r.Ballots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
 }
 
 // vote replaces the sender's ballot. If more than two thirds of the power agree, the
 // validators change and all ballots are void.
-func (r *Register) vote(from Address, b Ballot) {
+func (r *SystemAccount) vote(from Address, b Ballot) {
 	r.Ballots[from] = b
 	var power uint64
 	for voter, other := range r.Ballots {
@@ -349,24 +349,24 @@ func (r *Register) vote(from Address, b Ballot) {
 }
 
 // voidBallots follows a change of the validators.
-func (r *Register) voidBallots() {
+func (r *SystemAccount) voidBallots() {
 	clear(r.Ballots)
 	r.OrganisationBallots = nil
 }
 
-func (r *Register) isSlashed(a Address) bool {
+func (r *SystemAccount) isSlashed(a Address) bool {
 	_, slashed := slices.BinarySearch(r.Slashed, a)
 	return slashed
 }
 
-func (r *Register) setBond(a Address, units uint64) {
+func (r *SystemAccount) setBond(a Address, units uint64) {
 	if r.Bonds[a] = units; units == 0 {
 		delete(r.Bonds, a)
 	}
 }
 
 // holdings returns the bond and all unbonding amounts of an address.
-func (r *Register) holdings(a Address) uint64 {
+func (r *SystemAccount) holdings(a Address) uint64 {
 	sum := r.Bonds[a]
 	for _, u := range r.Unbonding {
 		if u.Address == a {
@@ -376,7 +376,7 @@ func (r *Register) holdings(a Address) uint64 {
 	return sum
 }
 
-func (r *Register) slash(a Address) {
+func (r *SystemAccount) slash(a Address) {
 	r.setBond(a, 0)
 	r.Unbonding = slices.DeleteFunc(r.Unbonding, func(u Unbonding) bool { return u.Address == a })
 	at, _ := slices.BinarySearch(r.Slashed, a)
@@ -387,26 +387,26 @@ func (r *Register) slash(a Address) {
 // The block's transactions and its reward were executed before.
 func (o *Overlay) endBlock() error {
 	p := &o.rules.Params
-	a, err := o.get(RegisterAddress)
+	a, err := o.get(SystemAddress)
 	if err != nil {
 		return err
 	}
 	epoch := o.height%p.EpochBlocks == 0
-	// Most blocks need nothing of the register. Looking for the height in its text is much
+	// Most blocks need nothing of the system account. Looking for the height in its text is much
 	// cheaper than parsing thousands of bonds.
-	if !epoch && o.register == nil && !strings.Contains(a.Data, fmt.Sprintf(`"height":%d}`, o.height)) {
+	if !epoch && o.system == nil && !strings.Contains(a.Data, fmt.Sprintf(`"height":%d}`, o.height)) {
 		return nil
 	}
-	if _, err := o.openRegister(); err != nil {
+	if _, err := o.openSystemAccount(); err != nil {
 		return err
 	}
 	if err := o.payUnbonding(a); err != nil || !epoch {
 		return err
 	}
-	if next := o.register.Elect(p.MinBond); len(next) > 0 && !maps.Equal(next, o.register.Validators) {
-		o.register.Validators = next
-		if a, err = o.get(RegisterAddress); err == nil {
-			o.changeRegister(a, a)
+	if next := o.system.Elect(p.MinBond); len(next) > 0 && !maps.Equal(next, o.system.Validators) {
+		o.system.Validators = next
+		if a, err = o.get(SystemAddress); err == nil {
+			o.changeSystemAccount(a, a)
 		}
 	}
 	return err
@@ -415,7 +415,7 @@ func (o *Overlay) endBlock() error {
 // payUnbonding credits the amounts that are due, in the order of their requests. What would
 // lift a balance above MaxInteger is destroyed.
 func (o *Overlay) payUnbonding(account Account) error {
-	r, now := o.register, account
+	r, now := o.system, account
 	for len(r.Unbonding) > 0 && r.Unbonding[0].Height <= o.height {
 		u := r.Unbonding[0]
 		r.Unbonding = r.Unbonding[1:]
@@ -429,14 +429,14 @@ func (o *Overlay) payUnbonding(account Account) error {
 		now.Balance -= u.Amount
 	}
 	if now.Balance != account.Balance {
-		o.changeRegister(account, now)
+		o.changeSystemAccount(account, now)
 	}
 	return nil
 }
 
 // Elect returns the validators of the next epoch on a chain with stake: the largest bonds. If no
 // bond has minBond, it returns none, and the present validators stay.
-func (r *Register) Elect(minBond uint64) Validators {
+func (r *SystemAccount) Elect(minBond uint64) Validators {
 	var most []Address
 	for a, units := range r.Bonds {
 		if units >= minBond {
@@ -454,9 +454,9 @@ func (r *Register) Elect(minBond uint64) Validators {
 	return next
 }
 
-// genesisRegister returns the register's account at height 0.
-func (p Params) genesisRegister() Account {
-	r := Register{Validators: p.Validators, Organisations: p.Organisations}
+// genesisSystemAccount returns the system account at height 0.
+func (p Params) genesisSystemAccount() Account {
+	r := SystemAccount{Validators: p.Validators, Organisations: p.Organisations}
 	var sum uint64
 	if p.Consensus == "stake" {
 		r.Bonds, sum = p.Validators, p.Validators.Total()
@@ -467,22 +467,22 @@ func (p Params) genesisRegister() Account {
 // recover replaces the validators after a block (protocol §12.9).
 func (o *Overlay) recover(recovery *Recovery) error {
 	p, v, c := &o.rules.Params, recovery.Validators, checker{kind: ErrInvalidState}
-	if !holds(&c, RuleRegister, len(p.Validators) > 0, "a chain with validators", p.ChainID) ||
-		!equal(&c, RuleRegister, recovery.Height, o.height) ||
-		!holds(&c, RuleRegister, v[RegisterAddress] == 0, "nodes as validators", RegisterAddress) {
+	if !holds(&c, RuleSystemAccount, len(p.Validators) > 0, "a chain with validators", p.ChainID) ||
+		!equal(&c, RuleSystemAccount, recovery.Height, o.height) ||
+		!holds(&c, RuleSystemAccount, v[SystemAddress] == 0, "nodes as validators", SystemAddress) {
 		return c.err
 	}
 	if err := v.Check(); err != nil {
-		return InvalidState(RuleRegister, "validators within the limits", err)
+		return InvalidState(RuleSystemAccount, "validators within the limits", err)
 	}
-	a, err := o.openRegister()
+	a, err := o.openSystemAccount()
 	if err != nil {
 		return err
 	}
-	r := o.register
+	r := o.system
 	if p.Consensus == "stake" {
 		for _, a := range slices.Sorted(maps.Keys(v)) {
-			if !holds(&c, RuleRegister, v[a] == r.Bonds[a], fmt.Sprintf("the bond %d as the power of %s", r.Bonds[a], a), v[a]) {
+			if !holds(&c, RuleSystemAccount, v[a] == r.Bonds[a], fmt.Sprintf("the bond %d as the power of %s", r.Bonds[a], a), v[a]) {
 				return c.err
 			}
 		}
@@ -495,6 +495,6 @@ func (o *Overlay) recover(recovery *Recovery) error {
 	}
 	r.Validators = v
 	r.voidBallots()
-	o.changeRegister(a, a)
+	o.changeSystemAccount(a, a)
 	return nil
 }

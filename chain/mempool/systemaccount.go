@@ -7,7 +7,7 @@ import (
 )
 
 func (c *Config) isOrder(tx *chain.Transaction) bool {
-	return c.CheckOrder != nil && tx.To == chain.RegisterAddress
+	return c.CheckOrder != nil && tx.To == chain.SystemAddress
 }
 
 // checkOrder checks an order if it is the sender's next transaction. What later ones need can

@@ -10,9 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// newTurns returns a world whose validators ann and ben take turns, and which of them owns each
+// newSchedule returns a world whose validators ann and ben take turns, and which of them owns each
 // of the first slots.
-func newTurns(t *testing.T) (w *world, owners []string) {
+func newSchedule(t *testing.T) (w *world, owners []string) {
 	t.Helper()
 	validators := chain.Validators{}
 	w = newWorldOn(t, vfs.NewMem(), func(p *chain.Params) {
@@ -61,7 +61,7 @@ func wantProducer(t *testing.T, err, kind error) {
 // TestBlockOfAnotherTurnIsNeitherRelayedNorKept adds blocks of the wrong producer by gossip and
 // by sync, to the best chain and beside it.
 func TestBlockOfAnotherTurnIsNeitherRelayedNorKept(t *testing.T) {
-	w, owners := newTurns(t)
+	w, owners := newSchedule(t)
 	gossip, sync := chain.Source{Origin: chain.FromGossip}, chain.Source{Origin: chain.FromSync}
 	a, b := w.turn("a", "g", owners[1], 1), w.turn("b", "a", owners[2], 2)
 	if err := w.ledger.CheckBlock(gossip, a); err != nil {
@@ -92,7 +92,7 @@ func TestBlockOfAnotherTurnIsNeitherRelayedNorKept(t *testing.T) {
 // TestTemplateIsForTheNextOwnSlot moves the clock through a slot of ann. Its first half is
 // still good for a block.
 func TestTemplateIsForTheNextOwnSlot(t *testing.T) {
-	w, owners := newTurns(t)
+	w, owners := newSchedule(t)
 	var own []uint64 // the beginnings of ann's slots
 	for slot, owner := range owners {
 		if owner == "ann" && slot > 0 {
@@ -121,7 +121,7 @@ func TestTemplateIsForTheNextOwnSlot(t *testing.T) {
 // TestFormerProducerIsIgnoredAfterARecovery checks a block from a peer that has not adopted the
 // recovery yet.
 func TestFormerProducerIsIgnoredAfterARecovery(t *testing.T) {
-	w, owners := newTurns(t)
+	w, owners := newSchedule(t)
 	gossip, a := chain.Source{Origin: chain.FromGossip}, w.turn("a", "g", owners[1], 1)
 	if _, err := w.ledger.AddBlocks(gossip, a); err != nil {
 		t.Fatal(err)

@@ -11,9 +11,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// turnVectors are the parts of testdata/finality.json about genesis and turns. An independent
+// scheduleVectors are the parts of testdata/finality.json about genesis and the schedule. An independent
 // implementation made it.
-type turnVectors struct {
+type scheduleVectors struct {
 	GenesisChecks []struct {
 		Canonical   string
 		GenesisHash string `json:"genesis_hash"`
@@ -62,7 +62,7 @@ func readFinalityVectors[T any](t testing.TB) *T {
 }
 
 func TestVectorGenesisWithValidatorsIsChecked(t *testing.T) {
-	for _, v := range readFinalityVectors[turnVectors](t).GenesisChecks {
+	for _, v := range readFinalityVectors[scheduleVectors](t).GenesisChecks {
 		p, err := chain.ParseParams([]byte(v.Canonical))
 		if !v.Valid {
 			if err == nil || !strings.Contains(err.Error(), "field ") {
@@ -85,7 +85,7 @@ func TestVectorGenesisWithValidatorsIsChecked(t *testing.T) {
 
 func TestVectorSlotsHaveTheirOwners(t *testing.T) {
 	p := chain.Params{BlockIntervalMS: 1000, Timestamp: 5000}
-	for i, v := range readFinalityVectors[turnVectors](t).Slots {
+	for i, v := range readFinalityVectors[scheduleVectors](t).Slots {
 		next := map[chain.Address]uint64{} // first slot of each, seen from slot 0
 		for n, want := range v.Owners {
 			slot := uint64(n + 1)
@@ -103,35 +103,35 @@ func TestVectorSlotsHaveTheirOwners(t *testing.T) {
 		}
 		for owner, slot := range next {
 			for _, after := range []uint64{0, 5000, p.SlotStart(slot) - 1} {
-				if got, ok := p.NextTurn(v.Validators, owner, after); !ok || got != p.SlotStart(slot) {
+				if got, ok := p.NextSlot(v.Validators, owner, after); !ok || got != p.SlotStart(slot) {
 					t.Errorf("set %d: next turn of %s after %d is %d (%v), want %d", i, owner, after, got, ok, p.SlotStart(slot))
 				}
 			}
-			if got, ok := p.NextTurn(v.Validators, owner, p.SlotStart(slot)); ok && got <= p.SlotStart(slot) {
+			if got, ok := p.NextSlot(v.Validators, owner, p.SlotStart(slot)); ok && got <= p.SlotStart(slot) {
 				t.Errorf("set %d: next turn of %s after slot %d begins at %d", i, owner, slot, got)
 			}
 		}
-		if at, ok := p.NextTurn(v.Validators, alice.address, 5000); ok {
+		if at, ok := p.NextSlot(v.Validators, alice.address, 5000); ok {
 			t.Errorf("set %d: a stranger has a turn at %d", i, at)
 		}
 	}
 }
 
-// turnRules are those that a block can break before it is executed.
-var turnRules = map[chain.Rule]bool{
+// scheduleRules are those that a block can break before it is executed.
+var scheduleRules = map[chain.Rule]bool{
 	chain.RuleForm: true, chain.RuleSeal: true, chain.RuleProducer: true,
 	chain.RuleTimestamp: true, chain.RuleDifficulty: true,
 }
 
-func TestVectorBlocksByTurnsAreChecked(t *testing.T) {
+func TestVectorBlocksOfAScheduleAreChecked(t *testing.T) {
 	rejected := map[chain.Rule]int{}
-	for _, v := range readFinalityVectors[turnVectors](t).Chains {
+	for _, v := range readFinalityVectors[scheduleVectors](t).Chains {
 		p, err := chain.ParseParams(v.Genesis)
 		if err != nil {
 			t.Fatalf("%s: %v", v.Name, err)
 		}
 		r := newRules(t, p)
-		if !p.ByTurns() {
+		if !p.HasSchedule() {
 			continue
 		}
 		state := r.GenesisState()
@@ -163,17 +163,17 @@ func TestVectorBlocksByTurnsAreChecked(t *testing.T) {
 			t.Errorf("%s: work %s at height %d, want %s", v.Name, state.Work, state.Tip.Height, want)
 		}
 		for _, bad := range v.Rejected {
-			if turnRules[bad.Rule] {
+			if scheduleRules[bad.Rule] {
 				rejected[bad.Rule]++
 				_, err := check(bad.Canonical, bad.Parent)
 				if problem := checkRule(err, bad.Rule, chain.ErrInvalid); problem != nil {
 					t.Errorf("%s: %s: %v", v.Name, bad.Why, problem)
 				}
-				checkExplained(t, r, bad.Canonical, bad.Rule, states[bad.Parent], registerOf(validators[bad.Parent]))
+				checkExplained(t, r, bad.Canonical, bad.Rule, states[bad.Parent], systemAccountOf(validators[bad.Parent]))
 			}
 		}
 	}
-	for rule := range turnRules {
+	for rule := range scheduleRules {
 		if rejected[rule] == 0 {
 			t.Errorf("no vector breaks rule %s", rule)
 		}
@@ -198,14 +198,14 @@ func checkExplained(t *testing.T, r *chain.Rules, raw string, rule chain.Rule, p
 	t.Errorf("explained as valid, want rule %s broken", rule)
 }
 
-// registerOf returns accounts of which only the register exists.
-func registerOf(v chain.Validators) chain.Accounts {
+// systemAccountOf returns accounts of which only the system account exists.
+func systemAccountOf(v chain.Validators) chain.Accounts {
 	rules := &chain.Rules{Params: chain.Params{Validators: v}}
-	return accountMap{chain.RegisterAddress: rules.GenesisAccounts()[0].New}.get
+	return accountMap{chain.SystemAddress: rules.GenesisAccounts()[0].New}.get
 }
 
-// byTurns returns a fixture whose only validator is Alice.
-func byTurns() fixture {
+// withSchedule returns a fixture whose only validator is Alice.
+func withSchedule() fixture {
 	p := chain.Params{
 		BlockIntervalMS: 10_000, ChainID: "turns", Consensus: "authority", InitialDifficulty: 1,
 		MaxBlockBytes: 100_000, MaxDataBytes: 97_000, Timestamp: 1_790_000_000_000,
@@ -215,7 +215,7 @@ func byTurns() fixture {
 	if err != nil {
 		panic(err)
 	}
-	return fixture{r, r.GenesisState(), accountMap{chain.RegisterAddress: r.GenesisAccounts()[0].New}}
+	return fixture{r, r.GenesisState(), accountMap{chain.SystemAddress: r.GenesisAccounts()[0].New}}
 }
 
 // turn validates an empty block that k has signed for the next slot. It calls before ahead of
@@ -232,7 +232,7 @@ func (s fixture) turn(k key, before, after func(*chain.Header)) error {
 	return s.validate(chain.NewBlock(h, nil).Raw())
 }
 
-var turnViolations = []violation{
+var scheduleViolations = []violation{
 	{chain.RuleForm, invalid, "a signature with proof of work", func(s fixture) error {
 		return s.tampered(func(h *chain.Header) { h.Signature[0] = 1 })
 	}},
@@ -241,27 +241,27 @@ var turnViolations = []violation{
 		return s.validate([]byte(strings.Replace(raw, `,"timestamp"`, `,"signature":"`+strings.Repeat("0", 128)+`","timestamp"`, 1)))
 	}},
 	{chain.RuleForm, invalid, "no signature of the producer", func(fixture) error {
-		return byTurns().turn(alice, nil, func(h *chain.Header) { h.Signature = chain.Signature{} })
+		return withSchedule().turn(alice, nil, func(h *chain.Header) { h.Signature = chain.Signature{} })
 	}},
 	{chain.RuleSeal, invalid, "a signature of somebody else", func(fixture) error {
-		return byTurns().turn(bob, func(h *chain.Header) { h.Miner = alice.address }, nil)
+		return withSchedule().turn(bob, func(h *chain.Header) { h.Miner = alice.address }, nil)
 	}},
 	{chain.RuleSeal, invalid, "a nonce", func(fixture) error {
-		return byTurns().turn(alice, nil, func(h *chain.Header) { h.Nonce = 1; h.Hash = h.ComputeHash() })
+		return withSchedule().turn(alice, nil, func(h *chain.Header) { h.Nonce = 1; h.Hash = h.ComputeHash() })
 	}},
 	{chain.RuleTimestamp, invalid, "between two slots", func(fixture) error {
-		return byTurns().turn(alice, func(h *chain.Header) { h.Timestamp++ }, nil)
+		return withSchedule().turn(alice, func(h *chain.Header) { h.Timestamp++ }, nil)
 	}},
 	{chain.RuleDifficulty, invalid, "2 without proof of work", func(fixture) error {
-		return byTurns().turn(alice, func(h *chain.Header) { h.Difficulty = 2 }, nil)
+		return withSchedule().turn(alice, func(h *chain.Header) { h.Difficulty = 2 }, nil)
 	}},
 	{chain.RuleProducer, invalid, "a stranger", func(fixture) error {
-		return byTurns().turn(bob, nil, nil)
+		return withSchedule().turn(bob, nil, nil)
 	}},
 }
 
 func TestProducerSealsItsSlot(t *testing.T) {
-	s := byTurns()
+	s := withSchedule()
 	if err := s.turn(alice, nil, nil); err != nil {
 		t.Error(err)
 	}
@@ -275,7 +275,7 @@ func TestProducerSealsItsSlot(t *testing.T) {
 // note, a signed block has at most 2203 bytes around its transactions. Producers shorten the
 // note to keep within the 2100 bytes that the largest transaction leaves.
 func TestSignedBlockHasSpaceForTheLargestTransaction(t *testing.T) {
-	s := byTurns()
+	s := withSchedule()
 	widest := s.state.NextHeader(alice.address, strings.Repeat("\x01", chain.MaxNoteBytes), maxInteger)
 	widest.Height, widest.TxCount = maxInteger, maxInteger
 	widest.Sign(alice.seed)

@@ -13,13 +13,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
-// Turns is the Engine of consensus "authority" and "stake": validators produce the blocks by
-// turns (protocol §12.3). Whose turn a slot is depends on the parent's state, so
+// Schedule is the Engine of consensus "authority" and "stake": validators take turns to
+// produce the blocks (protocol §12.3). Whose turn a slot is depends on the parent's state, so
 // VerifyProducer checks that.
-type Turns struct{}
+type Schedule struct{}
 
 // VerifySeal checks that h has nonce 0 and a signature of its miner.
-func (Turns) VerifySeal(h *Header) error {
+func (Schedule) VerifySeal(h *Header) error {
 	if h.Nonce != 0 {
 		return Invalid(RuleSeal, "nonce 0", h.Nonce)
 	}
@@ -34,8 +34,8 @@ func (Turns) VerifySeal(h *Header) error {
 const longestNote = 6*MaxNoteBytes + len(`""`) - 103
 
 // Prepare sets the difficulty, and shortens a note that is too long. The timestamp of h has to
-// be one of NextTurn.
-func (Turns) Prepare(_ *State, h *Header) {
+// be one of NextSlot.
+func (Schedule) Prepare(_ *State, h *Header) {
 	h.Difficulty = 1
 	for len(canonical.AppendString(nil, h.Data)) > longestNote {
 		_, size := utf8.DecodeLastRuneInString(h.Data)
@@ -44,8 +44,8 @@ func (Turns) Prepare(_ *State, h *Header) {
 }
 
 // VerifyHeader checks that h begins with a slot. Its timestamp is later than the parent's.
-func (Turns) VerifyHeader(s *State, h *Header) error {
-	return cmp.Or(s.rules.Params.verifySlotStart(h), verifyTurnDifficulty(h))
+func (Schedule) VerifyHeader(s *State, h *Header) error {
+	return cmp.Or(s.rules.Params.verifySlotStart(h), verifyScheduledDifficulty(h))
 }
 
 func (p *Params) verifySlotStart(h *Header) error {
@@ -55,7 +55,7 @@ func (p *Params) verifySlotStart(h *Header) error {
 	return nil
 }
 
-func verifyTurnDifficulty(h *Header) error {
+func verifyScheduledDifficulty(h *Header) error {
 	if h.Difficulty != 1 {
 		return Invalid(RuleDifficulty, 1, h.Difficulty)
 	}
@@ -63,7 +63,7 @@ func verifyTurnDifficulty(h *Header) error {
 }
 
 // Work returns 1: the chain with the most blocks has the most work.
-func (Turns) Work(*Header) uint64 { return 1 }
+func (Schedule) Work(*Header) uint64 { return 1 }
 
 // Sign seals h with the Ed25519 seed of 32 bytes of its miner: it sets nonce, hash and
 // signature.
@@ -81,12 +81,12 @@ func (p Params) Slot(timestampMS uint64) uint64 {
 // SlotStart returns when a slot begins, in Unix ms.
 func (p Params) SlotStart(slot uint64) uint64 { return p.Timestamp + slot*p.BlockIntervalMS }
 
-// maxTurnSearch limits how many slots NextTurn looks at.
-const maxTurnSearch = 1 << 20
+// maxSlotSearch limits how many slots NextSlot looks at.
+const maxSlotSearch = 1 << 20
 
-// NextTurn returns the beginning of the first slot of a validator that begins after a time,
+// NextSlot returns the beginning of the first slot of a validator that begins after a time,
 // in Unix ms. ok is false if it has none in the next million slots.
-func (p Params) NextTurn(v Validators, me Address, afterMS uint64) (timestamp uint64, ok bool) {
+func (p Params) NextSlot(v Validators, me Address, afterMS uint64) (timestamp uint64, ok bool) {
 	low, high, total := uint64(0), v[me], v.Total()
 	for a, power := range v {
 		if a < me {
@@ -95,23 +95,23 @@ func (p Params) NextTurn(v Validators, me Address, afterMS uint64) (timestamp ui
 	}
 	high += low
 	first := p.Slot(afterMS) + 1
-	for slot := first; slot < first+maxTurnSearch && high > low; slot++ {
-		if x := turn(slot, total); low <= x && x < high {
+	for slot := first; slot < first+maxSlotSearch && high > low; slot++ {
+		if x := slotPosition(slot, total); low <= x && x < high {
 			return p.SlotStart(slot), true
 		}
 	}
 	return 0, false
 }
 
-// turn returns the place of a slot among the powers of all validators, from 0 to total − 1.
-func turn(slot, total uint64) uint64 {
+// slotPosition returns the place of a slot among the powers of all validators, from 0 to total − 1.
+func slotPosition(slot, total uint64) uint64 {
 	const golden = 0x9E3779B97F4A7C15 // 2^64 / φ: multiples of it are spread evenly
 	x, _ := bits.Mul64(slot*golden, total)
 	return x
 }
 
 // VerifyProducer checks that h was made by the validator whose turn it is, on a chain with
-// turns under SlotRules. v are the validators after the parent. The error matches ErrInvalid.
+// a schedule under SlotRules. v are the validators after the parent. The error matches ErrInvalid.
 func (r *Rules) VerifyProducer(v Validators, h *Header) error {
 	var c checker
 	r.verifyProducer(&c, SlotRules, v, h)
@@ -122,11 +122,11 @@ func (r *Rules) verifyProducer(c *checker, version uint64, v Validators, h *Head
 	if version == PairRules {
 		return r.verifyPairProducer(c, v, h)
 	}
-	return !r.Params.ByTurns() || equal(c, RuleProducer, h.Miner, v.Owner(r.Params.Slot(h.Timestamp)))
+	return !r.Params.HasSchedule() || equal(c, RuleProducer, h.Miner, v.Owner(r.Params.Slot(h.Timestamp)))
 }
 
-// checkTurn is VerifyProducer for the execution of a block, as one of the rules of its state.
-func (r *Rules) checkTurn(b *Block, parent Accounts) error {
+// checkSchedule is VerifyProducer for the execution of a block, as one of the rules of its state.
+func (r *Rules) checkSchedule(b *Block, parent Accounts) error {
 	validators, err := ReadValidators(parent)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (r *Rules) checkTurn(b *Block, parent Accounts) error {
 
 // Owner returns the validator whose turn slot s is (protocol §12.3). v must not be empty.
 func (v Validators) Owner(s uint64) Address {
-	x := turn(s, v.Total())
+	x := slotPosition(s, v.Total())
 	var sum uint64
 	for _, a := range slices.Sorted(maps.Keys(v)) {
 		if sum += v[a]; sum > x {

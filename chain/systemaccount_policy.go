@@ -6,28 +6,28 @@ import (
 	"slices"
 )
 
-// Every block with an order writes the whole register. These limits keep it small. They are the
+// Every block with an order writes the whole system account. These limits keep it small. They are the
 // policy of pools and templates, and no block is invalid because of them. An entry is a bond, an
 // unbonding amount or a slashed address.
 const (
 	maxUnbonding     = 16   // amounts of one account
 	minBondEntries   = 128  // from so many entries on, a new bond needs min_bond
-	minShareEntries  = 512  // from so many on, a new entry needs a share of the register's balance
+	minShareEntries  = 512  // from so many on, a new entry needs a share of the system account's balance
 	minShareFraction = 1000 // that share
 )
 
 // AdmitOrder returns why a node does not put t next into a block of its own. It accepts all
 // transactions that are not orders, and changes no account. Its error is one of CheckOrder, one
-// of reading accounts, or matches ErrPolicy if t is valid but makes the register too large.
+// of reading accounts, or matches ErrPolicy if t is valid but makes the system account too large.
 func (o *Overlay) AdmitOrder(t *Transaction) error {
 	if !o.rules.isOrder(t) {
 		return nil
 	}
-	account, err := o.openRegister()
+	account, err := o.openSystemAccount()
 	if err != nil {
 		return err
 	}
-	r, c := o.register, checker{kind: ErrInvalidState}
+	r, c := o.system, checker{kind: ErrInvalidState}
 	order := o.rules.decodeOrder(&c, t)
 	if order, ok := order.(organisationOrder); ok {
 		_, err := o.checkOrganisationOrder(&c, t.From, order)
@@ -47,7 +47,7 @@ func (o *Overlay) AdmitOrder(t *Transaction) error {
 }
 
 // leastEntries returns the smallest new bond and unbonding amount that the policy accepts.
-func (r *Register) leastEntries(minBond, balance uint64) (bond, amount uint64) {
+func (r *SystemAccount) leastEntries(minBond, balance uint64) (bond, amount uint64) {
 	switch entries := len(r.Bonds) + len(r.Unbonding) + len(r.Slashed); {
 	case entries < minBondEntries:
 		return 1, 1
@@ -58,7 +58,7 @@ func (r *Register) leastEntries(minBond, balance uint64) (bond, amount uint64) {
 	return max(minBond, share), share
 }
 
-func (r *Register) admitBond(from Address, units, least uint64) error {
+func (r *SystemAccount) admitBond(from Address, units, least uint64) error {
 	switch {
 	case r.Bonds[from] > 0: // it adds no entry
 		return nil
@@ -68,7 +68,7 @@ func (r *Register) admitBond(from Address, units, least uint64) error {
 	return r.admitEntryOf(from)
 }
 
-func (r *Register) admitUnbond(from Address, units, leastBond, leastAmount uint64) error {
+func (r *SystemAccount) admitUnbond(from Address, units, leastBond, leastAmount uint64) error {
 	switch left := r.Bonds[from] - units; {
 	case left == 0: // one entry replaces another
 		return nil
@@ -80,7 +80,7 @@ func (r *Register) admitUnbond(from Address, units, leastBond, leastAmount uint6
 }
 
 // admitEntryOf refuses another entry of an account that has many.
-func (r *Register) admitEntryOf(a Address) error {
+func (r *SystemAccount) admitEntryOf(a Address) error {
 	count := 0
 	for _, u := range slices.Backward(r.Unbonding) {
 		if u.Address != a {

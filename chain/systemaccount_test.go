@@ -20,9 +20,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
-// registerVector is a chain of testdata/finality.json, made by an independent implementation:
+// systemAccountVector is a chain of testdata/finality.json, made by an independent implementation:
 // the state after each block, and blocks that break one rule.
-type registerVector struct {
+type systemAccountVector struct {
 	Name        string
 	Genesis     chain.Params
 	GenesisHash chain.Hash `json:"genesis_hash"`
@@ -31,7 +31,7 @@ type registerVector struct {
 		Recovery chain.Recovery
 		Why      string
 	}
-	Blocks   []registerBlock
+	Blocks   []systemAccountBlock
 	Rejected []struct {
 		Canonical, Why string
 		Parent         chain.Hash
@@ -39,7 +39,7 @@ type registerVector struct {
 	}
 }
 
-type registerBlock struct {
+type systemAccountBlock struct {
 	Canonical      string
 	Hash           chain.Hash
 	Validators     chain.Validators
@@ -69,12 +69,12 @@ func executable(t testing.TB, r *chain.Rules, raw string) *chain.Block {
 	return chain.NewBlock(b.Header, txs)
 }
 
-func TestVectorChainsHaveTheStateOfTheRegister(t *testing.T) {
+func TestVectorChainsHaveTheStateOfTheSystemAccount(t *testing.T) {
 	raw, err := os.ReadFile("testdata/finality.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var v struct{ Chains []registerVector }
+	var v struct{ Chains []systemAccountVector }
 	if err := json.Unmarshal(raw, &v); err != nil {
 		t.Fatal(err)
 	}
@@ -91,11 +91,11 @@ func TestVectorChainsHaveTheStateOfTheRegister(t *testing.T) {
 				if i > 0 {
 					accounts = v.execute(t, r, want, accounts)
 				}
-				checkRegister(t, i, accounts, want)
+				checkSystemAccount(t, i, accounts, want)
 				after[want.Hash] = accounts
 			}
 			for _, bad := range v.Rejected {
-				if !slices.Contains([]chain.Rule{chain.RuleRegister, chain.RuleOverflow}, bad.Rule) {
+				if !slices.Contains([]chain.Rule{chain.RuleSystemAccount, chain.RuleOverflow}, bad.Rule) {
 					continue // a rule for headers
 				}
 				refused++
@@ -104,7 +104,7 @@ func TestVectorChainsHaveTheStateOfTheRegister(t *testing.T) {
 				if problem := checkRule(err, bad.Rule, chain.ErrInvalidState); problem != nil {
 					t.Errorf("%s: %v", bad.Why, problem)
 				}
-				if bad.Rule == chain.RuleRegister {
+				if bad.Rule == chain.RuleSystemAccount {
 					checkRefusedOrder(t, r, b, after[bad.Parent], err)
 				}
 			}
@@ -116,14 +116,14 @@ func TestVectorChainsHaveTheStateOfTheRegister(t *testing.T) {
 }
 
 // execute returns the accounts after a block, and after the recovery if it was adopted there.
-func (v *registerVector) execute(t *testing.T, r *chain.Rules, want registerBlock, parent accountMap) accountMap {
+func (v *systemAccountVector) execute(t *testing.T, r *chain.Rules, want systemAccountBlock, parent accountMap) accountMap {
 	t.Helper()
 	b := executable(t, r, want.Canonical)
 	diff, err := r.Execute(b, parent.get)
 	if v.Recovery != nil && v.Recovery.Block == want.Hash && err == nil {
 		for _, refused := range v.Refused {
 			_, err := executeWith(r, b, parent, refused.Recovery)
-			if problem := checkRule(err, chain.RuleRegister, chain.ErrInvalidState); problem != nil {
+			if problem := checkRule(err, chain.RuleSystemAccount, chain.ErrInvalidState); problem != nil {
 				t.Errorf("%s: %v", refused.Why, problem)
 			}
 		}
@@ -146,16 +146,16 @@ func executeWith(r *chain.Rules, b *chain.Block, parent accountMap, recovery cha
 	return adopted.Execute(b, parent.get)
 }
 
-func checkRegister(t *testing.T, height int, accounts accountMap, want registerBlock) {
+func checkSystemAccount(t *testing.T, height int, accounts accountMap, want systemAccountBlock) {
 	t.Helper()
 	balances := maps.Clone(accounts)
 	if len(want.Validators) > 0 {
-		got, err := chain.ReadRegister(accounts.get)
+		got, err := chain.ReadSystemAccount(accounts.get)
 		if err != nil {
 			t.Fatal(err)
 		}
 		slices.Sort(want.Slashed)
-		wanted := &chain.Register{Ballots: want.Ballots, Bonds: want.Bonds, Slashed: want.Slashed, Unbonding: want.Unbonding, Validators: want.Validators}
+		wanted := &chain.SystemAccount{Ballots: want.Ballots, Bonds: want.Bonds, Slashed: want.Slashed, Unbonding: want.Unbonding, Validators: want.Validators}
 		if !reflect.DeepEqual(got, wanted) {
 			t.Errorf("block %d: register\n%+v, want\n%+v", height, got, wanted)
 		}
@@ -163,9 +163,9 @@ func checkRegister(t *testing.T, height int, accounts accountMap, want registerB
 		if err != nil || v.Hash() != want.ValidatorsHash {
 			t.Errorf("block %d: validators %v, %v, want %v", height, v, err, want.Validators)
 		}
-		account := balances[chain.RegisterAddress]
+		account := balances[chain.SystemAddress]
 		account.Data = ""
-		balances[chain.RegisterAddress] = account
+		balances[chain.SystemAddress] = account
 	}
 	if balances, wanted := balances.tidy(), want.Accounts.tidy(); !maps.Equal(balances, wanted) {
 		t.Errorf("block %d: accounts\n%v, want\n%v", height, balances, wanted)
@@ -179,7 +179,7 @@ func checkRefusedOrder(t *testing.T, r *chain.Rules, b *chain.Block, parent acco
 	broken, _ := errors.AsType[*chain.RuleError](want)
 	accounts := r.NewOverlay(parent.get, b.Height)
 	for _, tx := range b.Transactions {
-		register, err := chain.ReadRegister(accounts.Get)
+		system, err := chain.ReadSystemAccount(accounts.Get)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -188,8 +188,8 @@ func checkRefusedOrder(t *testing.T, r *chain.Rules, b *chain.Block, parent acco
 			t.Fatal(err)
 		}
 		refusal := r.VerifyOrder(tx)
-		if refusal == nil && tx.To == chain.RegisterAddress {
-			refusal = r.CheckOrder(tx, register)
+		if refusal == nil && tx.To == chain.SystemAddress {
+			refusal = r.CheckOrder(tx, system)
 		}
 		if accounts.Apply(tx) == nil {
 			if refusal != nil {
@@ -221,10 +221,10 @@ func TestRecoveryNamesItsBlockAndNodes(t *testing.T) {
 		"no validators on this chain": {bare, chain.Recovery{Height: 1, Validators: p.Validators}},
 		"another height":              {r, chain.Recovery{Height: 2, Validators: p.Validators}},
 		"nobody":                      {r, chain.Recovery{Height: 1}},
-		"the register as a validator": {r, chain.Recovery{Height: 1, Validators: chain.Validators{chain.RegisterAddress: 1}}},
+		"the register as a validator": {r, chain.Recovery{Height: 1, Validators: chain.Validators{chain.SystemAddress: 1}}},
 	} {
 		_, err := executeWith(refused.rules, b, accounts, refused.recovery)
-		if problem := checkRule(err, chain.RuleRegister, chain.ErrInvalidState); problem != nil {
+		if problem := checkRule(err, chain.RuleSystemAccount, chain.ErrInvalidState); problem != nil {
 			t.Errorf("%s: %v", why, problem)
 		}
 	}
@@ -262,8 +262,8 @@ func newDrawnChain(happened map[string]int) *drawnChain {
 	return c
 }
 
-func (c *drawnChain) register(t *rapid.T, accounts chain.Accounts) *chain.Register {
-	r, err := chain.ReadRegister(accounts)
+func (c *drawnChain) system(t *rapid.T, accounts chain.Accounts) *chain.SystemAccount {
+	r, err := chain.ReadSystemAccount(accounts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,7 +271,7 @@ func (c *drawnChain) register(t *rapid.T, accounts chain.Accounts) *chain.Regist
 }
 
 // held returns the sum of a's bond and unbonding amounts.
-func held(r *chain.Register, a chain.Address) uint64 {
+func held(r *chain.SystemAccount, a chain.Address) uint64 {
 	sum := r.Bonds[a]
 	for _, u := range r.Unbonding {
 		if u.Address == a {
@@ -284,12 +284,12 @@ func held(r *chain.Register, a chain.Address) uint64 {
 // draw returns a transaction, which cannot always be executed.
 func (c *drawnChain) draw(t *rapid.T, nonces chain.Accounts) (tx *chain.Transaction, kind string) {
 	if account, _ := nonces(dave.address); account.Nonce == 0 {
-		return chain.NewTransaction(chain.Transaction{From: dave.address, To: chain.RegisterAddress, Data: chain.UnbondOrder(15)}), "unbond"
+		return chain.NewTransaction(chain.Transaction{From: dave.address, To: chain.SystemAddress, Data: chain.UnbondOrder(15)}), "unbond"
 	}
 	address := rapid.Custom(func(t *rapid.T) chain.Address { return rapid.SampledFrom(stakers).Draw(t, "staker").address })
 	from, units := rapid.SampledFrom(stakers[1:]).Draw(t, "from").address, rapid.Uint64Range(1, 120).Draw(t, "units")
 	account, _ := nonces(from)
-	fields := chain.Transaction{From: from, Nonce: account.Nonce, To: chain.RegisterAddress, Fee: rapid.Uint64Range(0, 2).Draw(t, "fee")}
+	fields := chain.Transaction{From: from, Nonce: account.Nonce, To: chain.SystemAddress, Fee: rapid.Uint64Range(0, 2).Draw(t, "fee")}
 	switch kind = rapid.SampledFrom([]string{"bond", "bond", "bond", "unbond", "unbond", "unbond", "pay", "evidence"}).Draw(t, "kind"); kind {
 	case "bond":
 		fields.Amount = units
@@ -306,7 +306,7 @@ func (c *drawnChain) draw(t *rapid.T, nonces chain.Accounts) (tx *chain.Transact
 // nextTurn returns the header of a block in the next slot that is not Dave's, who has no room
 // for the reward.
 func (c *drawnChain) nextTurn(t *rapid.T, height uint64) chain.Header {
-	validators := c.register(t, c.accounts.get).Validators
+	validators := c.system(t, c.accounts.get).Validators
 	for c.slot++; validators.Owner(c.slot) == dave.address; {
 		c.slot++
 	}
@@ -320,10 +320,10 @@ func (c *drawnChain) extend(t *rapid.T, height uint64) (diff chain.Diff, destroy
 	var fees uint64
 	for range rapid.IntRange(0, 6).Draw(t, "transactions") {
 		tx, kind := c.draw(t, o.Get)
-		before := c.register(t, o.Get)
+		before := c.system(t, o.Get)
 		if o.Apply(tx) != nil {
 			c.happened["refused "+kind]++
-			if !reflect.DeepEqual(c.register(t, o.Get), before) {
+			if !reflect.DeepEqual(c.system(t, o.Get), before) {
 				t.Fatalf("a refused %s changed the register", kind)
 			}
 			continue
@@ -341,7 +341,7 @@ func (c *drawnChain) extend(t *rapid.T, height uint64) (diff chain.Diff, destroy
 		t.Fatal(err)
 	}
 	paid := map[chain.Address]uint64{}
-	for _, u := range c.register(t, o.Get).Unbonding {
+	for _, u := range c.system(t, o.Get).Unbonding {
 		if u.Height == height {
 			account, _ := o.Get(u.Address)
 			credit := min(u.Amount, maxInteger-account.Balance-paid[u.Address])
@@ -360,7 +360,7 @@ func (c *drawnChain) extend(t *rapid.T, height uint64) (diff chain.Diff, destroy
 	return diff, destroyed
 }
 
-func TestRegisterLosesAndCreatesNoUnits(t *testing.T) {
+func TestSystemAccountLosesAndCreatesNoUnits(t *testing.T) {
 	happened := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		c := newDrawnChain(happened)
@@ -369,16 +369,16 @@ func TestRegisterLosesAndCreatesNoUnits(t *testing.T) {
 		var diffs []chain.Diff
 		for height := range rapid.Uint64Range(1, 20).Draw(t, "height") {
 			diff, destroyed := c.extend(t, height+1)
-			before, validators := c.accounts, c.register(t, c.accounts.get).Validators
+			before, validators := c.accounts, c.system(t, c.accounts.get).Validators
 			c.accounts, diffs = before.apply(t, diff), append(diffs, diff)
 			if got, want := total(c.accounts), total(before)+c.rules.Params.Reward-destroyed; got != want {
 				t.Fatalf("block %d: %d units after it, want %d, with %d destroyed", height+1, got, want, destroyed)
 			}
-			r, sum := c.register(t, c.accounts.get), uint64(0)
+			r, sum := c.system(t, c.accounts.get), uint64(0)
 			for _, k := range stakers {
 				sum += held(r, k.address)
 			}
-			if got := c.accounts[chain.RegisterAddress].Balance; got != sum {
+			if got := c.accounts[chain.SystemAddress].Balance; got != sum {
 				t.Fatalf("block %d: the register has %d units, but bonds and unbonding amounts are %d", height+1, got, sum)
 			}
 			if !maps.Equal(r.Validators, validators) {
@@ -403,7 +403,7 @@ func TestRegisterLosesAndCreatesNoUnits(t *testing.T) {
 }
 
 // TestPaymentsAllocateNothingForOrders checks that chains without validators do not pay for
-// the register.
+// the system account.
 func TestPaymentsAllocateNothingForOrders(t *testing.T) {
 	txs := make([]*chain.Transaction, 1000)
 	for i := range txs {
@@ -421,27 +421,27 @@ func TestPaymentsAllocateNothingForOrders(t *testing.T) {
 	}
 }
 
-// BenchmarkExecuteOrders executes 1,000 bonds where there are 10,000 already. The register is
+// BenchmarkExecuteOrders executes 1,000 bonds where there are 10,000 already. The system account is
 // read and written once.
 func BenchmarkExecuteOrders(b *testing.B) {
 	r := chain.ExecutionRules(chain.Params{BlockIntervalMS: 1, Consensus: "stake", EpochBlocks: 200, UnbondingBlocks: 400, Validators: chain.Validators{alice.address: 100}})
-	state := chain.Register{Bonds: map[chain.Address]uint64{}, Validators: r.Params.Validators}
+	state := chain.SystemAccount{Bonds: map[chain.Address]uint64{}, Validators: r.Params.Validators}
 	txs := make([]*chain.Transaction, 1000)
 	for i := range 10_000 {
 		hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
 		state.Bonds[chain.AddressOf(hash[:])] = 100
 		if i < len(txs) {
-			txs[i] = chain.NewTransaction(chain.Transaction{From: chain.AddressOf(hash[:]), To: chain.RegisterAddress, Amount: 1})
+			txs[i] = chain.NewTransaction(chain.Transaction{From: chain.AddressOf(hash[:]), To: chain.SystemAddress, Amount: 1})
 		}
 	}
 	data, err := canonical.Marshal(state)
 	if err != nil {
 		b.Fatal(err)
 	}
-	register := chain.Account{Balance: 1_000_000, Data: string(data)}
+	system := chain.Account{Balance: 1_000_000, Data: string(data)}
 	accounts := func(a chain.Address) (chain.Account, error) {
-		if a == chain.RegisterAddress {
-			return register, nil
+		if a == chain.SystemAddress {
+			return system, nil
 		}
 		return chain.Account{Balance: 1000}, nil
 	}
@@ -458,13 +458,13 @@ func BenchmarkExecuteOrders(b *testing.B) {
 	}
 }
 
-// FuzzOrder checks that an order is accepted, or refused for a rule of the register.
+// FuzzOrder checks that an order is accepted, or refused for a rule of the system account.
 func FuzzOrder(f *testing.F) {
 	raw, err := os.ReadFile("testdata/finality.json")
 	if err != nil {
 		f.Fatal(err)
 	}
-	var vectors struct{ Chains []registerVector }
+	var vectors struct{ Chains []systemAccountVector }
 	if err := json.Unmarshal(raw, &vectors); err != nil || len(vectors.Chains) == 0 {
 		f.Fatalf("want chains, got %v", err)
 	}
@@ -485,7 +485,7 @@ func FuzzOrder(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data string, amount uint64) {
 		for _, r := range chains {
-			err := r.VerifyOrder(&chain.Transaction{To: chain.RegisterAddress, Data: data, Amount: amount})
+			err := r.VerifyOrder(&chain.Transaction{To: chain.SystemAddress, Data: data, Amount: amount})
 			if err != nil && !errors.Is(err, chain.ErrInvalidState) || err == nil && data != "" && !json.Valid([]byte(data)) {
 				t.Errorf("order %q: got %v", data, err)
 			}

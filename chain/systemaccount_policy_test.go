@@ -9,9 +9,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// TestTinyBondsLeaveTheRegisterSmall gives each of 700 accounts the same orders, beside a
+// TestTinyBondsLeaveTheSystemAccountSmall gives each of 700 accounts the same orders, beside a
 // validator with a million units.
-func TestTinyBondsLeaveTheRegisterSmall(t *testing.T) {
+func TestTinyBondsLeaveTheSystemAccountSmall(t *testing.T) {
 	address := func(i int) chain.Address {
 		key := sha256.Sum256(fmt.Append(nil, i))
 		return chain.AddressOf(key[:])
@@ -34,14 +34,14 @@ func TestTinyBondsLeaveTheRegisterSmall(t *testing.T) {
 				t.Fatal(err)
 			}
 			o := rules.NewOverlay(func(a chain.Address) (chain.Account, error) {
-				if a == chain.RegisterAddress {
+				if a == chain.SystemAddress {
 					return rules.GenesisAccounts()[0].New, nil
 				}
 				return chain.Account{Balance: 10_000}, nil
 			}, 1)
 			nonces := map[chain.Address]uint64{}
 			admitted := func(from chain.Address, bond, unbond uint64) bool {
-				tx := &chain.Transaction{From: from, To: chain.RegisterAddress, Nonce: nonces[from], Amount: bond}
+				tx := &chain.Transaction{From: from, To: chain.SystemAddress, Nonce: nonces[from], Amount: bond}
 				if unbond > 0 {
 					tx.Data = chain.UnbondOrder(unbond)
 				}
@@ -58,7 +58,7 @@ func TestTinyBondsLeaveTheRegisterSmall(t *testing.T) {
 					admitted(address(i), 0, row.unbond)
 				}
 			}
-			r, err := chain.ReadRegister(o.Get)
+			r, err := chain.ReadSystemAccount(o.Get)
 			if err != nil {
 				t.Fatal(err)
 			}
