@@ -1,4 +1,6 @@
 // Package docs holds the manual, which `lp2pnode help` shows and in which `lp2pnode explain` looks messages up.
+//
+// The API of this package may change in any release.
 package docs
 
 import (

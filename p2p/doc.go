@@ -33,4 +33,6 @@
 //
 // Package sync catches up with peers that have a better chain. Package reputation remembers how peers
 // behave, and bans them.
+//
+// The API of this package may change in any release.
 package p2p

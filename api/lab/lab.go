@@ -1,6 +1,8 @@
 // Package lab runs several real nodes in one process, on a simulated network, to show what happens
 // when a network is split, slow or attacked. It is for classes and figures, not for records: the
 // chain is in memory.
+//
+// The API of this package may change in any release.
 package lab
 
 import (

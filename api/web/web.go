@@ -15,6 +15,8 @@
 // page/lp2pnode.js refuses the empty values that a form tolerates, and package.json hides all other modules. The
 // package does not record, because that needs a durable outbox, which the gateway has. There is no Python package,
 // because it would be a third verifier, and Python can run the command.
+//
+// The API of this package may change in any release.
 package web
 
 import (

@@ -3,6 +3,8 @@
 //
 // It does not sort: types declare their fields in the order of their JSON names.
 // Unmarshal checks this, because it accepts only the bytes that Marshal writes.
+//
+// The API of this package may change in any release.
 package canonical
 
 import (

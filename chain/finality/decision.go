@@ -2,6 +2,8 @@
 // for, when a block is final, and what nodes answer to each other about it.
 //
 // The package is pure. Its caller has the clock, the keys, the disk and the network.
+//
+// The API of this package may change in any release.
 package finality
 
 import (

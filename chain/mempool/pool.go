@@ -17,6 +17,8 @@
 // disk as a backlog, and moves into memory as blocks make space.
 //
 // A Pool has no clock, reads no disk itself, and checks no signatures.
+//
+// The API of this package may change in any release.
 package mempool
 
 import (

@@ -1,5 +1,7 @@
 // Package merkle has the trees and inclusion proofs of RFC 9162 §2.1 (protocol
 // §4, §9). Trees grow as values that can be kept, copied and forked.
+//
+// The API of this package may change in any release.
 package merkle
 
 import (

@@ -84,6 +84,8 @@
 //	FINAL       a recent final block
 //	KEPT        a copy of the recoveries and the conflict, which no peer supplies
 //	UNVERIFIED  the mark of a quick copy whose rows are not checked yet
+//
+// The API of this package may change in any release.
 package store
 
 import (

@@ -53,4 +53,6 @@
 // memory stays bounded and the rate limits hold, and that no honest node penalizes another or loses
 // a bootstrap peer. [Sim.CheckAll] then replays each node's store from the genesis, and
 // [Sim.RequireOnce] checks that each accepted record is on the best chain exactly once.
+//
+// The API of this package may change in any release.
 package sim

@@ -5,6 +5,8 @@
 // table in score.go says how long sync then leaves the peer alone and how many penalty
 // points it gets. Points fade by 100 an hour. They lower the peer's score in GossipSub,
 // and at 100 points the peer is banned. docs/defence.md explains this to users.
+//
+// The API of this package may change in any release.
 package reputation
 
 import (

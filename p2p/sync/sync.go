@@ -8,6 +8,8 @@
 //
 // Package p2p fetches branches with a scheduler of its own. Sharing this one would save a few hundred lines, but the
 // fetches that votes wait for would queue behind sync's single chain, and every defence would have to be proved again.
+//
+// The API of this package may change in any release.
 package sync
 
 import (
