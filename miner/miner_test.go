@@ -465,7 +465,7 @@ func TestSignerWaitsForItsSlot(t *testing.T) {
 		}
 		signed, err := s.Seal(t.Context(), h)
 		if err == nil {
-			err = chain.Turns{}.VerifySeal(&signed)
+			err = chain.Schedule{}.VerifySeal(&signed)
 		}
 		if err != nil {
 			t.Errorf("in its slot: %v", err)

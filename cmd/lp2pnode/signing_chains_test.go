@@ -174,10 +174,10 @@ func (c *signingChain) facts() map[string]int {
 	}
 	facts["members"] = len(group.Members)
 
-	system := account(chain.SystemAddress)
+	stored := account(chain.SystemAddress)
 	system := &chain.SystemAccount{}
-	if system.Data != "" {
-		if system, err = chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return system, nil }); err != nil {
+	if stored.Data != "" {
+		if system, err = chain.ReadSystemAccount(func(chain.Address) (chain.Account, error) { return stored, nil }); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -189,8 +189,8 @@ func (c *signingChain) facts() map[string]int {
 	for _, u := range system.Unbonding {
 		owed += u.Amount
 	}
-	if system.Balance != owed {
-		c.t.Errorf("the system account holds %d coins, but owes %d", system.Balance, owed)
+	if stored.Balance != owed {
+		c.t.Errorf("the system account holds %d coins, but owes %d", stored.Balance, owed)
 	}
 	facts["validators"] = len(system.Validators)
 	for _, b := range system.Ballots {
