@@ -52,8 +52,9 @@ func (n *Node) assembleMiner() (err error) {
 		Policy:  n.policy,
 		Logger:  n.log,
 		Now:     cfg.Now,
+
+		HasSchedule: cfg.Params.HasSchedule(),
 	}
-	config.HasSchedule = cfg.Params.HasSchedule()
 	n.miner, err = miner.New(n.producer, n.producer.Submit, config)
 	return err
 }

@@ -12,8 +12,8 @@ import (
 // cannot hide a better chain.
 const keptPanics = 16
 
-// rulePanic is a block that the ledger could not judge, because a rule of the embedding program has panicked.
-type rulePanic struct {
+// RulePanic is a block that the ledger could not judge, because a rule of the embedding program has panicked.
+type RulePanic struct {
 	Block chain.Cursor
 	Rule  string     // CheckHeader or CheckTransaction
 	work  chain.Work // the most that headers have proved for a chain with the block
@@ -22,20 +22,20 @@ type rulePanic struct {
 // rulePanics remembers such blocks. It is safe for concurrent use.
 type rulePanics struct {
 	mu     sync.Mutex
-	byWork []rulePanic // the most work first; guarded by mu, and replaced instead of changed
+	byWork []RulePanic // the most work first; guarded by mu, and replaced instead of changed
 }
 
-func (r *rulePanics) list() []rulePanic {
+func (r *rulePanics) list() []RulePanic {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byWork
 }
 
 // add remembers a block, or raises the work of one that it has.
-func (r *rulePanics) add(p rulePanic) {
+func (r *rulePanics) add(p RulePanic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var all []rulePanic
+	var all []RulePanic
 	for _, known := range r.byWork {
 		if known.Block != p.Block {
 			all = append(all, known)
@@ -44,7 +44,7 @@ func (r *rulePanics) add(p rulePanic) {
 		}
 	}
 	all = append(all, p)
-	slices.SortStableFunc(all, func(a, b rulePanic) int { return b.work.Cmp(a.work) })
+	slices.SortStableFunc(all, func(a, b RulePanic) int { return b.work.Cmp(a.work) })
 	r.byWork = all[:min(len(all), keptPanics)]
 }
 
@@ -56,7 +56,7 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 	if !ok || err != nil { // The parent of a block from gossip may not be stored yet. Sync brings the block again.
 		return why
 	}
-	isKnown := slices.ContainsFunc(l.panics.list(), func(p rulePanic) bool { return p.Block == b.Cursor() })
+	isKnown := slices.ContainsFunc(l.panics.list(), func(p RulePanic) bool { return p.Block == b.Cursor() })
 	if !isKnown { // Sync tries the block again and again, and its fork may be deep.
 		_, _, err := l.reorgTo(b.Cursor(), []stagedBlock{{Block: b}})
 		if invalid, ok := errors.AsType[*branchError](err); ok {
@@ -65,14 +65,14 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 			return invalid
 		}
 	}
-	panicked.OnProvedWork = func(work chain.Work) { l.panics.add(rulePanic{b.Cursor(), panicked.Rule, work}) }
+	panicked.OnProvedWork = func(work chain.Work) { l.panics.add(RulePanic{b.Cursor(), panicked.Rule, work}) }
 	panicked.OnProvedWork(parent.Extend(&b.Header).Work)
 	return why
 }
 
 // RulePanic returns the block of a better chain that the ledger cannot pass because a rule of the embedding program
 // has panicked there, or nil. It does not wait for a block that is being added.
-func (l *Ledger) RulePanic() *rulePanic {
+func (l *Ledger) RulePanic() *RulePanic {
 	for _, p := range l.panics.list() {
 		if p.work.Cmp(l.Tip().Work) <= 0 {
 			break

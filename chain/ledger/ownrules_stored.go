@@ -8,8 +8,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
-// brokenRule describes the lowest of the checked blocks that breaks a rule of the embedding program.
-type brokenRule struct {
+// BrokenRule describes the lowest of the checked blocks that breaks a rule of the embedding program.
+type BrokenRule struct {
 	Block       chain.Cursor
 	Reason      error
 	CheckedFrom uint64 // the height of the lowest block that was checked
@@ -23,11 +23,11 @@ const (
 
 // checkStored applies the program's rules to the newest blocks of the best chain, and returns nil if none fails. A
 // plain node or an earlier version of the program may have stored them, and other nodes ban whoever builds on a bad one.
-func (r ownRules) checkStored(st *store.Store, tip chain.Cursor) *brokenRule {
+func (r ownRules) checkStored(st *store.Store, tip chain.Cursor) *BrokenRule {
 	if r.CheckHeader == nil && r.CheckTransaction == nil {
 		return nil
 	}
-	var found brokenRule
+	var found BrokenRule
 	size := 0
 	hash := tip.Hash
 	for range min(tip.Height, recheckedBlocks) { // The genesis block is not subject to the rules.

@@ -300,6 +300,3 @@ func (d *downlink) removeBefore(number int64) {
 		d.first = number
 	}
 }
-
-// Listen accepts plain connections at a port of the machine.
-func (m *Machine) Listen(port uint16) (net.Listener, error) { return m.listen(port) }

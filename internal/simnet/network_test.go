@@ -23,7 +23,7 @@ func line(t *testing.T, latency time.Duration, b Bandwidth) (n *Network, here, t
 	t.Helper()
 	n = NewNetwork(Latencies{{latency}}, 1)
 	here, there = machine(t, n, b), machine(t, n, b)
-	l, err := there.listen(testPort)
+	l, err := there.Listen(testPort)
 	if err != nil {
 		t.Fatal(err)
 	}

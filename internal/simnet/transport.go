@@ -95,7 +95,7 @@ func (t *tcpTransport) Listen(a ma.Multiaddr) (transport.Listener, error) {
 	if at.Addr() != t.machine.addr || at.Port() == 0 {
 		return nil, fmt.Errorf("listen on %s: want a port of %s", a, t.machine.addr)
 	}
-	raw, err := t.machine.listen(at.Port())
+	raw, err := t.machine.Listen(at.Port())
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +122,8 @@ type listener struct {
 	once     sync.Once
 }
 
-// listen opens a port of a machine.
-func (m *Machine) listen(port uint16) (*listener, error) {
+// Listen opens a port of a machine.
+func (m *Machine) Listen(port uint16) (*listener, error) {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	at := netip.AddrPortFrom(m.addr, port)

@@ -142,8 +142,7 @@ func (p topology) start(t *testing.T, seed uint64) *Sim {
 
 func (d disturbance) begin(s *Sim, p topology) {
 	machine := s.Nodes[p.disturbed].Machine
-	line := machine
-	line.SetDelay(d.delay)
+	machine.SetDelay(d.delay)
 	if d.kbits > 0 {
 		machine.SetBandwidth(kbits(d.kbits))
 	}
@@ -152,12 +151,12 @@ func (d disturbance) begin(s *Sim, p topology) {
 	}
 	if d.lasts > 0 {
 		time.AfterFunc(d.lasts, func() {
-			line.SetDelay(0)
+			machine.SetDelay(0)
 			s.Net.Partition()
 		})
 	}
 	if d.forgets {
-		time.AfterFunc(d.lasts+12*time.Second, line.ForgetConnections)
+		time.AfterFunc(d.lasts+12*time.Second, machine.ForgetConnections)
 	}
 	if d.isOff {
 		last := s.Nodes[p.validators-1]
