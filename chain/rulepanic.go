@@ -11,18 +11,10 @@ type RulePanicError struct {
 	Rule  string // the field of node.Config, which is CheckHeader or CheckTransaction
 	Value string // of the panic; it is meant for the log, and not for clients
 
-	// OnProvedWork is set by the ledger if it remembers the block at which the rule has panicked.
-	OnProvedWork func(Work)
+	// Block is the block at which the rule has panicked. It is zero if the ledger does not remember that block.
+	Block Cursor
 }
 
 func (e *RulePanicError) Error() string { return ErrRulePanicked.Error() + ": " + e.Value }
 
 func (e *RulePanicError) Unwrap() error { return ErrRulePanicked }
-
-// NoteProvedWork tells the ledger how much work headers have proved for the branch of the block. The ledger itself
-// sees nothing of that branch beyond the block.
-func (e *RulePanicError) NoteProvedWork(work Work) {
-	if e.OnProvedWork != nil {
-		e.OnProvedWork(work)
-	}
-}

@@ -65,9 +65,17 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 			return invalid
 		}
 	}
-	panicked.OnProvedWork = func(work chain.Work) { l.panics.add(RulePanic{b.Cursor(), panicked.Rule, work}) }
-	panicked.OnProvedWork(parent.Extend(&b.Header).Work)
+	panicked.Block = b.Cursor()
+	l.NoteProvedWork(panicked, parent.Extend(&b.Header).Work)
 	return why
+}
+
+// NoteProvedWork tells the ledger how much work headers have proved for the branch of a block at which a rule has
+// panicked. The ledger itself sees nothing of that branch beyond the block.
+func (l *Ledger) NoteProvedWork(panicked *chain.RulePanicError, work chain.Work) {
+	if panicked.Block != (chain.Cursor{}) {
+		l.panics.add(RulePanic{panicked.Block, panicked.Rule, work})
+	}
 }
 
 // RulePanic returns the block of a better chain that the ledger cannot pass because a rule of the embedding program

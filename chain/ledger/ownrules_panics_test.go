@@ -57,7 +57,7 @@ func (w *buggyWorld) fetchBranch(proved string, names ...string) {
 	if !ok {
 		w.t.Fatalf("want a panic, got %v", err)
 	}
-	panicked.NoteProvedWork(w.states[proved].Work)
+	w.ledger.NoteProvedWork(panicked, w.states[proved].Work)
 }
 
 func (w *buggyWorld) mustFetch(names ...string) {

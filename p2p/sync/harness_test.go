@@ -57,6 +57,8 @@ func extend(rules *chain.Rules, blocks []*chain.Block, count int, note string) [
 
 // testLedger keeps blocks in memory and follows the chain with the most work.
 type testLedger struct {
+	provedWork atomic.Pointer[chain.Work] // of the last call of NoteProvedWork
+
 	rules *chain.Rules
 
 	mu       sync.Mutex
@@ -95,6 +97,10 @@ func (l *testLedger) stored() (blocks []*chain.Block) {
 func (l *testLedger) WritesPaused() error    { return nil }
 func (l *testLedger) Final() chain.Final     { return chain.Final{} }
 func (l *testLedger) Required() chain.Cursor { return chain.Cursor{} }
+
+func (l *testLedger) NoteProvedWork(_ *chain.RulePanicError, work chain.Work) {
+	l.provedWork.Store(&work)
+}
 
 func (l *testLedger) Tip() chain.State {
 	l.mu.Lock()

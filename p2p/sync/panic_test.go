@@ -11,13 +11,12 @@ import (
 
 func TestPanicOfARuleIsToldTheWorkThatHeadersHaveProved(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
-		var told atomic.Pointer[chain.Work]
 		n.ledger.mu.Lock()
-		n.ledger.failure = &chain.RulePanicError{OnProvedWork: func(work chain.Work) { told.Store(&work) }}
+		n.ledger.failure = &chain.RulePanicError{}
 		n.ledger.mu.Unlock()
 		requireTold := func(blocks uint64) {
 			t.Helper()
-			if got, want := told.Load(), rules.GenesisState().Work.Add(blocks); got == nil || *got != want {
+			if got, want := n.ledger.provedWork.Load(), rules.GenesisState().Work.Add(blocks); got == nil || *got != want {
 				t.Errorf("want the work %s, got %v", want, got)
 			}
 		}

@@ -67,6 +67,8 @@ type Ledger interface {
 
 	Has(hash chain.Hash) (bool, error)
 	AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error)
+	// NoteProvedWork says how much work headers have proved for the branch on which AddBlocks has met a panic.
+	NoteProvedWork(panicked *chain.RulePanicError, work chain.Work)
 	WritesPaused() error
 }
 
