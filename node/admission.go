@@ -33,6 +33,8 @@ type Admission struct {
 
 	isNewlyFounded bool // there was a founding, and no block was final when the node was opened
 
+	sharesGenesis atomic.Bool // the node hands out its genesis file, and so may admit guests
+
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
 	isRemoved    atomic.Bool // the log has said that the node's organisation was removed, and that still holds

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -13,9 +12,7 @@ import (
 )
 
 // SharesGenesis reports whether the node hands out its genesis file now.
-func (a *Admission) SharesGenesis() bool {
-	return slices.Contains(a.node.host.Mux().Protocols(), openchain.Protocol)
-}
+func (a *Admission) SharesGenesis() bool { return a.sharesGenesis.Load() }
 
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
@@ -27,7 +24,11 @@ func (a *Admission) shareGenesis(h host.Host) error {
 	if cfg.Mine && !cfg.Params.HasSchedule() {
 		answer.MaxHashrate = uint64(min(cfg.MaxHashrate, canonical.MaxInteger))
 	}
-	return openchain.Serve(h, answer)
+	if err := openchain.Serve(h, answer); err != nil {
+		return err
+	}
+	a.sharesGenesis.Store(true)
+	return nil
 }
 
 func (a *Admission) mayShareGenesis() bool {
@@ -36,7 +37,10 @@ func (a *Admission) mayShareGenesis() bool {
 
 // WithholdGenesis keeps the node from handing out its genesis file and from admitting guests, whatever Config.ShareGenesis says.
 // Package api calls it if reading needs a token.
-func (a *Admission) WithholdGenesis() { a.node.host.RemoveStreamHandler(openchain.Protocol) }
+func (a *Admission) WithholdGenesis() {
+	a.sharesGenesis.Store(false)
+	a.node.host.RemoveStreamHandler(openchain.Protocol)
+}
 
 // maxMismatches bounds the peers of other chains that a node keeps. Anybody can connect with
 // a new key each time.
