@@ -65,9 +65,9 @@ type pauseLog struct {
 
 // pause sets why the miner does not mine, and logs a new reason. If the line has to wait, the result receives when it is
 // time to call pause again. Otherwise the result is nil.
-func (m *Miner) pause(reason string) (due <-chan time.Time) {
+func (m *Miner) pause(why Pause) (due <-chan time.Time) {
 	log := &m.pauseLog
-	if m.setState(reason) {
+	if m.setState(why) {
 		log.pending = true
 	}
 	if !log.pending {
@@ -77,6 +77,6 @@ func (m *Miner) pause(reason string) (due <-chan time.Time) {
 		return time.After(early)
 	}
 	*log = pauseLog{lines: log.lines + 1, last: time.Now()}
-	m.cfg.Logger.Info(m.messages().paused, "reason", reason)
+	m.cfg.Logger.Info(m.messages().paused, "reason", why.Reason)
 	return nil
 }

@@ -55,10 +55,26 @@ type Sealer interface {
 
 // Policy decides whether to mine. It is safe for concurrent use.
 type Policy interface {
-	// Blocked returns why not to mine, or "", and a channel that closes when the
+	// Blocked returns why not to mine, or the zero Pause, and a channel that closes when the
 	// answer changes.
-	Blocked() (reason string, changed <-chan struct{})
+	Blocked() (why Pause, changed <-chan struct{})
 }
+
+// Pause says why a miner does not mine.
+type Pause struct {
+	Reason string // for people
+	Cause  Cause
+}
+
+// Cause tells a program why a miner does not mine.
+type Cause int
+
+// The causes of a Pause.
+const (
+	OtherCause     Cause = iota // only the reason tells, or the miner is mining
+	PausedByUser                // the user has asked for the pause
+	NoTransactions              // the miner makes no empty blocks, and waits for a transaction
+)
 
 // Config configures a Miner.
 type Config struct {
@@ -82,11 +98,9 @@ const Idle = "waiting for transactions"
 // State is what a miner is doing.
 type State struct {
 	Mining bool      // searching for a proof of work, or waiting for its turn
-	Reason string    // why not, if it is not
-	Since  time.Time // when Mining and Reason last changed
+	Pause            // why not, if it is not
+	Since  time.Time // when Mining and Pause last changed
 	Blocks uint64    // mined since New and accepted by our own ledger
-
-	Resting bool // it makes no empty blocks, and waits for a transaction
 }
 
 // Miner makes blocks while Run runs. Call Run once; the other methods are safe for
@@ -106,8 +120,9 @@ type Miner struct {
 	pauseLog pauseLog // since the last template; owned by Run
 
 	mu      sync.Mutex
-	state   State    // guarded by mu
-	samples []sample // of the last rateWindow, oldest first; guarded by mu
+	state   State         // guarded by mu
+	changed chan struct{} // closed and replaced when state.Pause changes; guarded by mu
+	samples []sample      // of the last rateWindow, oldest first; guarded by mu
 }
 
 // sample is the number of hashes at some time.
@@ -143,13 +158,14 @@ func New(ledger Ledger, submit func(context.Context, *chain.Block) error, cfg Co
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Miner{ledger: ledger, submit: submit, cfg: cfg, state: State{Reason: "not started", Since: cfg.Now()}}, nil
+	state := State{Pause: Pause{Reason: "not started"}, Since: cfg.Now()}
+	return &Miner{ledger: ledger, submit: submit, cfg: cfg, state: state, changed: make(chan struct{})}, nil
 }
 
 // always is the Policy that allows mining always.
 type always struct{}
 
-func (always) Blocked() (string, <-chan struct{}) { return "", nil }
+func (always) Blocked() (Pause, <-chan struct{}) { return Pause{}, nil }
 
 // State returns what the miner is doing now.
 func (m *Miner) State() State {
@@ -158,19 +174,27 @@ func (m *Miner) State() State {
 	return m.state
 }
 
-// setState sets why the miner does not mine, "" if it does, and reports whether
-// that has changed.
-func (m *Miner) setState(reason string) (changed bool) { return m.enterState(reason, false) }
-
-func (m *Miner) enterState(reason string, resting bool) (changed bool) {
+// Changed returns a channel that is closed when the Pause of State changes.
+func (m *Miner) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.Resting = resting
-	if mining := reason == ""; m.state.Mining != mining || m.state.Reason != reason {
-		m.state.Mining, m.state.Reason, m.state.Since = mining, reason, m.cfg.Now()
-		return true
+	return m.changed
+}
+
+// setState sets why the miner does not mine, which is the zero Pause if it does, and reports whether
+// that has changed.
+func (m *Miner) setState(why Pause) (changed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.state.Pause == why {
+		return false
 	}
-	return false
+	m.state.Mining = why.Reason == ""
+	m.state.Pause = why
+	m.state.Since = m.cfg.Now()
+	close(m.changed)
+	m.changed = make(chan struct{})
+	return true
 }
 
 // Hashrate returns the hashes per second over the last ten seconds, or since
@@ -206,13 +230,13 @@ func (m *Miner) Run(ctx context.Context) error {
 		return errors.New("the miner is running already")
 	}
 	defer m.isRunning.Store(false)
-	defer m.setState("stopped")
+	defer m.setState(Pause{Reason: "stopped"})
 	retry := firstRetry
 	for ctx.Err() == nil {
-		reason, changed := m.cfg.Policy.Blocked()
-		if reason != "" {
+		why, changed := m.cfg.Policy.Blocked()
+		if why.Reason != "" {
 			m.paused = true
-			lineIsDue := m.pause(reason)
+			lineIsDue := m.pause(why)
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -225,10 +249,10 @@ func (m *Miner) Run(ctx context.Context) error {
 		case err == nil || ctx.Err() != nil:
 			retry = firstRetry
 		case errors.Is(err, chain.ErrFuture), errors.Is(err, chain.ErrPolicy): // a clock was set back, or this is not a validator; both may change soon
-			m.pause(err.Error())
+			m.pause(Pause{Reason: err.Error()})
 			sleep(ctx, renewAfter)
 		default:
-			m.setState(err.Error())
+			m.setState(Pause{Reason: err.Error()})
 			m.cfg.Logger.Error(m.messages().failed, "error", err, "retry_in", retry)
 			sleep(ctx, retry)
 			retry = min(2*retry, lastRetry)
@@ -258,7 +282,7 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	if m.parent != block.PrevHash {
 		m.parent, m.started = block.PrevHash, m.cfg.Now()
 	}
-	m.setState("")
+	m.setState(Pause{})
 	m.sample()
 
 	sealing, cancel := untilRenewal(ctx)
@@ -292,7 +316,7 @@ func (m *Miner) isNeeded(stale <-chan struct{}) bool {
 
 // rest waits until there may be a reason to make a block.
 func (m *Miner) rest(ctx context.Context, stale, policyChanged <-chan struct{}) {
-	m.enterState(Idle, true)
+	m.setState(Pause{Reason: Idle, Cause: NoTransactions})
 	for range emptyRenewAfter / renewAfter {
 		select {
 		case <-ctx.Done():

@@ -182,11 +182,11 @@ func newBarrier(reason string) *barrier {
 	return &barrier{reason: reason, changed: make(chan struct{})}
 }
 
-func (b *barrier) Blocked() (string, <-chan struct{}) {
+func (b *barrier) Blocked() (Pause, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.asked++
-	return b.reason, b.changed
+	return Pause{Reason: b.reason}, b.changed
 }
 
 func (b *barrier) set(reason string) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -115,7 +116,7 @@ func (n *Node) miningFacts() health.Mining {
 	}
 	state := n.miner.State()
 	return health.Mining{
-		On: true, Paused: state.Reason, PausedByUser: n.pausedByUser.Load(), Resting: state.Resting,
+		On: true, Paused: state.Reason, PausedByUser: n.pausedByUser.Load(), Resting: state.Cause == miner.NoTransactions,
 		Hashrate: n.miner.Hashrate(), OwnLimit: n.ownHashLimit(),
 	}
 }

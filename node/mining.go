@@ -68,12 +68,15 @@ type miningPolicy struct {
 	changed chan struct{}     // closed when found changes; guarded by mu
 }
 
-// Blocked returns why the node does not mine, or "", and a channel that is closed when
-// that changes.
-func (p *miningPolicy) Blocked() (reason string, changed <-chan struct{}) {
+// Blocked returns why the node does not mine, and a channel that is closed when that changes.
+func (p *miningPolicy) Blocked() (why miner.Pause, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.found.Why, p.changed
+	why.Reason = p.found.Why
+	if p.found.Cause == condition.PausedByUser {
+		why.Cause = miner.PausedByUser
+	}
+	return why, p.changed
 }
 
 // update asks the table again, and reports whether the miner is blocked. It does nothing if p is nil.

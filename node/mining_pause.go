@@ -6,19 +6,16 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/miner"
 )
 
-const (
-	userPauseReason = "at the user's request, until lp2pnode miner resume"
-
-	// A miner follows its policy at once, unless it is submitting a block or waiting after a failure.
-	minerFollowsWithin = 5 * time.Second
-	minerPollInterval  = 5 * time.Millisecond
-)
+// minerFollowsWithin bounds awaitMiner. A miner follows its policy at once, unless it is submitting a block or waiting
+// after a failure.
+const minerFollowsWithin = 5 * time.Second
 
 func (n *Node) whyPausedByUser() string {
 	if n.pausedByUser.Load() {
-		return userPauseReason
+		return "at the user's request, until lp2pnode miner resume"
 	}
 	return ""
 }
@@ -49,14 +46,17 @@ func (n *Node) awaitMiner(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, minerFollowsWithin)
 	defer cancel()
 	for {
-		isPaused := n.miner.State().Reason == userPauseReason
+		minerChanged := n.miner.Changed()
+		_, policyChanged := n.policy.Blocked() // Another request may reverse the wish before the miner has seen it.
+		isPaused := n.miner.State().Cause == miner.PausedByUser
 		if isPaused == n.pausedByUser.Load() {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(minerPollInterval):
+		case <-minerChanged:
+		case <-policyChanged:
 		}
 	}
 }
