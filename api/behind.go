@@ -109,7 +109,7 @@ func (l lag) mayPassSoon(n *node.Node) bool {
 	case "catching_up", "no_quorum", "awaits_trust":
 		return true
 	case "no_peers": // unless it knows nobody to connect to
-		mayBeNode := func(p p2p.Peer) bool { return !p.IsReader && !p.IsGuest }
+		mayBeNode := func(p p2p.Peer) bool { return p.Kind == p2p.KindNode || p.Kind == p2p.KindUnknown }
 		return len(n.MissingPeers()) > 0 || slices.ContainsFunc(n.Network().Peers(), mayBeNode)
 	}
 	return false

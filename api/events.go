@@ -293,7 +293,7 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 // peerEvents leaves out probes and guests, because no event could say that one has vanished from the list.
 func (f *follower) peerEvents() (events []client.Message) {
 	network := f.node.Network()
-	known := slices.DeleteFunc(network.Peers(), func(p p2p.Peer) bool { return p.IsProbe })
+	known := slices.DeleteFunc(network.Peers(), func(p p2p.Peer) bool { return p.IsTransient })
 	now := make(map[peer.ID]peerSummary, len(known))
 	for _, p := range known {
 		info := describePeer(network, p)

@@ -60,7 +60,7 @@ func TestConnectSaysWhyThereIsNoPeer(t *testing.T) {
 		_, err := c.ConnectPeer(ctx, row.address)
 		requireProblem(t, err, row.status, row.detail)
 	}
-	if missing, peers := n.MissingPeers(), n.Network().Handshaked(); len(missing)+len(peers) > 0 {
+	if missing, peers := n.MissingPeers(), n.Network().NodesAndReaders(); len(missing)+len(peers) > 0 {
 		t.Errorf("want no peer, and none to try again, got %v and %+v", peers, missing)
 	}
 }
@@ -123,6 +123,9 @@ func TestConnectTellsProgramsWithoutAChainFromNodes(t *testing.T) {
 	peers, err := connect(func(h host.Host) { p2p.AnswerStatus(h, n.Rules().Genesis().Hash, "reader") })
 	if err != nil || !peers[0].Reader {
 		t.Errorf("want a reader, got %+v, %v", peers, err)
+	}
+	if s, err := c.Status(ctx); err != nil || s.Peers != 1 || s.Readers != 1 {
+		t.Errorf("want the reader counted among the peers, got %+v, %v", s, err)
 	}
 	_, err = connect(func(h host.Host) {
 		if _, err := pubsub.NewGossipSub(ctx, h); err != nil {

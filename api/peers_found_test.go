@@ -105,7 +105,7 @@ func TestAnnouncedPeerIsListedAsDisconnectedOnlyIfTheNodeMissesIt(t *testing.T) 
 			t.Fatal(err)
 		}
 		missing := n.MissingPeers()
-		return len(missing) == 1 && missing[0].ID.String() == hubID && len(n.Network().Handshaked()) == 0
+		return len(missing) == 1 && missing[0].ID.String() == hubID && len(n.Network().NodesAndReaders()) == 0
 	})
 	if peers, err := c.Peers(t.Context()); err != nil || len(peers) != 2 {
 		t.Fatalf("want both peers, got %+v, %v", peers, err)

@@ -96,8 +96,8 @@ func TestPeersHaveAStateAndAReason(t *testing.T) {
 		since time.Time
 	}{
 		{"without status", p2p.Peer{Connected: connected}, client.PeerHandshaking, connected},
-		{"with status", p2p.Peer{Connected: connected, Handshaked: true}, client.PeerConnected, connected},
-		{"disconnected", p2p.Peer{Connected: connected, Handshaked: true, DisconnectedAt: disconnected, Reason: reputation.ReasonClosed}, client.PeerDisconnected, disconnected},
+		{"with status", p2p.Peer{Connected: connected, Kind: p2p.KindNode}, client.PeerConnected, connected},
+		{"disconnected", p2p.Peer{Connected: connected, Kind: p2p.KindNode, DisconnectedAt: disconnected, Reason: reputation.ReasonClosed}, client.PeerDisconnected, disconnected},
 		{"banned", p2p.Peer{Connected: connected, DisconnectedAt: disconnected, Record: reputation.Record{BannedUntil: disconnected}, Reason: reputation.ReasonBanned, Detail: "bad block: …"}, client.PeerBanned, disconnected},
 		{"of another chain", p2p.Peer{Connected: connected, DisconnectedAt: disconnected, Reason: reputation.ReasonOtherGenesis, Detail: "its genesis is …"}, client.PeerRefused, disconnected},
 	} {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -76,11 +77,11 @@ type testNetwork struct {
 	handshake error   // the result of each handshake
 }
 
-func (n testNetwork) Handshaked() []peer.ID     { return n.host.Network().Peers() }
-func (n testNetwork) Ephemeral(id peer.ID) bool { return id == n.ephemeral }
-func (n testNetwork) Banned(id peer.ID) bool    { return id == n.banned }
-func (n testNetwork) RefreshStatuses()          { n.refreshes.Add(1) }
-func (n testNetwork) Changed() <-chan struct{}  { return nil }
+func (n testNetwork) NodesAndReaders() []peer.ID { return n.host.Network().Peers() }
+func (n testNetwork) Ephemeral(id peer.ID) bool  { return id == n.ephemeral }
+func (n testNetwork) Banned(id peer.ID) bool     { return id == n.banned }
+func (n testNetwork) RefreshStatuses()           { n.refreshes.Add(1) }
+func (n testNetwork) Changed() <-chan struct{}   { return nil }
 
 // logBuffer collects log lines.
 type logBuffer struct {
@@ -171,6 +172,8 @@ func await(t *testing.T, what string, cond func() bool) {
 func connected(a, b host.Host) func() bool {
 	return func() bool { return len(a.Network().ConnsToPeer(b.ID())) > 0 }
 }
+
+func (n testNetwork) Nodes() []peer.ID { return slices.DeleteFunc(n.NodesAndReaders(), n.LacksChain) }
 
 func (n testNetwork) LacksChain(id peer.ID) bool { return n.onlyNode != "" && id != n.onlyNode }
 

@@ -158,6 +158,29 @@ func TestWaitsWhileThePolicyBlocks(t *testing.T) {
 	})
 }
 
+func TestChangedIsClosedWhenTheCauseOfAPauseChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, policy := newWorld(t, 1), newBarrier("behind")
+		m := w.miner(t, Config{Sealer: &sleeper{takes: time.Hour}, Policy: policy})
+		stop := start(t, m)
+		defer stop()
+		synctest.Wait()
+		changed := m.Changed()
+		policy.set("behind")
+		synctest.Wait()
+		select {
+		case <-changed:
+			t.Error("the same pause counts as a change")
+		default:
+		}
+		policy.set("")
+		<-changed
+		if got := m.State(); got.Mining || got.Cause != NoTransactions {
+			t.Errorf("want a miner that waits for transactions, got %+v", got)
+		}
+	})
+}
+
 func TestStopsSealingWhenThePolicyBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, policy, s := newWorld(t, 1), newBarrier(""), &sleeper{takes: time.Hour}

@@ -15,7 +15,7 @@ func (n *Node) Adoption() *adoption.Collector { return n.adoption }
 func newAdoption(n *Node) *adoption.Collector {
 	c := adoption.New(adoption.Config{
 		FS: n.cfg.FS, Dir: n.cfg.dir, Rules: n.cfg.rules, Key: n.key.Key, Chain: adoptionChain{n},
-		Host: n.host, Peers: n.net.Handshaked, Name: n.admission.founderOf, Logger: n.log,
+		Host: n.host, Peers: n.net.Nodes, Name: n.admission.founderOf, Logger: n.log,
 	})
 	n.host.SetStreamHandler(adoption.Protocol, c.Serve)
 	return c

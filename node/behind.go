@@ -49,7 +49,7 @@ func (n *Node) CutOff() (code, why string) {
 	if n.net == nil || n.hasEnded() { // A stopped directory has no network, and an ended ledger needs none.
 		return "", ""
 	}
-	validators, peers := n.ledger.Final().Validators, n.connectedNodes()
+	validators, peers := n.ledger.Final().Validators, n.net.Nodes()
 	hasOtherValidators := len(validators) > 1 || len(validators) == 1 && validators[n.key.address] == 0
 	switch {
 	case len(peers) > 0 && hasOtherValidators && isStalledWith(n, validators, peers):
@@ -70,4 +70,12 @@ func isStalledWith(n *Node, validators chain.Validators, peers []peer.ID) bool {
 		power += validators[n.addresses.of(id)]
 	}
 	return !validators.HasQuorum(power) && finalLag(n) > cutOffLag
+}
+
+// noNodesText describes a node that is connected to no other. Its status may still count some peers.
+func (n *Node) noNodesText() string {
+	if len(n.net.NodesAndReaders()) > 0 {
+		return "it has no peers with a chain"
+	}
+	return "it has no peers"
 }

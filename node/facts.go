@@ -75,10 +75,10 @@ func (n *Node) isRunning() bool {
 
 func (n *Node) peerFacts() health.Peers {
 	a := n.admission
-	nodes := len(n.connectedNodes())
+	counts := n.net.CountPeers()
 	p := health.Peers{
-		Connected:     nodes,
-		Readers:       max(len(n.net.Handshaked())-nodes, 0),
+		Connected:     counts[p2p.KindNode],
+		Readers:       counts[p2p.KindReader],
 		HasEntries:    n.connector.HasEntries(),
 		IgnoredList:   a.ignoredList.Load() && a.isOpen(),
 		AwaitsList:    a.members.Waiting(),
@@ -165,7 +165,7 @@ func (n *Node) finalityFacts() *health.Finality {
 		f.LateTip = n.finalizer.LateTip()
 	}
 	ahead := map[chain.Address]time.Duration{}
-	for _, id := range n.connectedNodes() {
+	for _, id := range n.net.Nodes() {
 		ahead[n.addresses.of(id)] = 0 // until its clock is measured
 	}
 	for id, offset := range n.net.Clocks() {

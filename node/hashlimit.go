@@ -39,7 +39,7 @@ func (n *Node) reloadHashrate(s *settings) {
 
 func (n *Node) greatestPeerHeight() (height uint64) {
 	for _, p := range n.net.Peers() {
-		if n.isNode(p) && p.DisconnectedAt.IsZero() {
+		if p.IsConnectedNode() {
 			height = max(height, p.Head.Tip.Height)
 		}
 	}
@@ -48,7 +48,7 @@ func (n *Node) greatestPeerHeight() (height uint64) {
 
 // askPeerLimit asks only the peers that the user has named, because a stranger could lie.
 func (n *Node) askPeerLimit(ctx context.Context) (limit float64) {
-	for _, id := range n.net.Handshaked() {
+	for _, id := range n.net.Nodes() {
 		if !n.connector.Configured(id) {
 			continue
 		}

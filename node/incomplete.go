@@ -164,7 +164,7 @@ func lagsFar(state chainsync.State, interval time.Duration, rules uint64, tipAge
 // peers may have lost their disks too, so on a chain with validators, a node that lacks the blocks of
 // its target needs a quorum. The caller holds mu.
 func (c *catchUp) peersSuffice(n *Node) bool {
-	peers, validators := n.connectedNodes(), n.ledger.Final().Validators
+	peers, validators := n.net.Nodes(), n.ledger.Final().Validators
 	if len(peers) == 0 {
 		return false
 	}

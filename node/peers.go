@@ -13,7 +13,7 @@ import (
 // It leaves out former members.
 func (n *Node) MissingPeers() []bootstrap.MissingPeer {
 	members := n.admission.members
-	isAlone := len(n.connectedNodes()) == 0
+	isAlone := len(n.net.Nodes()) == 0
 	return slices.DeleteFunc(n.connector.Missing(), func(m bootstrap.MissingPeer) bool {
 		_, hasOtherOwner := n.admission.otherOwners.Load(m.ID)
 		if m.Source == bootstrap.SourceBootstrap && (isAlone || hasOtherOwner) { // This node's own list may be the old one.

@@ -46,7 +46,7 @@ func (n *Node) isFormerFounder(id peer.ID) bool {
 	a := n.admission
 	hasLeft := a.founderOf(chain.Address(id.String())) != "" && !a.members.Waiting() && !a.members.Admits(id)
 	_, hasOtherOwner := a.otherOwners.Load(id)
-	return hasLeft && !hasOtherOwner && len(n.connectedNodes()) > 0
+	return hasLeft && !hasOtherOwner && len(n.net.Nodes()) > 0
 }
 
 // awaitsFounder reports whether a peer's operator may still be confirming the ledger that this node has just founded.
@@ -80,7 +80,7 @@ func (n *Node) nameOf(id peer.ID) string {
 func (n *Node) agentOf(id peer.ID) (agent string, hasMet bool) {
 	for _, p := range n.net.Peers() {
 		if p.ID == id {
-			return p.Agent, p.Handshaked
+			return p.Agent, p.Kind.HasStatus()
 		}
 	}
 	return "", false
@@ -94,7 +94,7 @@ const memberListGrace = 30 * time.Second
 // isMemberListDue reports whether the node has peers that should have sent it the member list. After a ceremony, the
 // list may have to come from a founder that has not started yet.
 func (n *Node) isMemberListDue() bool {
-	return n.admission.members.Waiting() && len(n.connectedNodes()) > 0 && len(n.awaitedFounders()) == 0
+	return n.admission.members.Waiting() && len(n.net.Nodes()) > 0 && len(n.awaitedFounders()) == 0
 }
 
 // watchMemberList warns if the member list is due at two checks in a row. It returns then, or when ctx ends.

@@ -49,7 +49,7 @@ func TestPeerWithoutOurProtocolsCostsAnIdleNodeLittle(t *testing.T) {
 		time.Sleep(minutes * time.Minute)
 		sent := (machine.Sent() - before) / minutes
 		t.Logf("the node sends %d bytes a minute", sent)
-		if peers := len(n.Network().Handshaked()); sent > limit || peers != 1 {
+		if peers := len(n.Network().NodesAndReaders()); sent > limit || peers != 1 {
 			t.Errorf("want one peer and at most %d bytes a minute, got %d and %d", limit, peers, sent)
 		}
 

@@ -31,7 +31,7 @@ func (n *Node) whyNoQuorum() string {
 	if failed == nil || code == condition.Alone.Row().Code {
 		return ""
 	}
-	if len(n.connectedNodes()) > failed.peers { // The new peers may complete the quorum, as they do after a start.
+	if len(n.net.Nodes()) > failed.peers { // The new peers may complete the quorum, as they do after a start.
 		return ""
 	}
 	return "the node is behind: " + failed.why
@@ -39,7 +39,7 @@ func (n *Node) whyNoQuorum() string {
 
 // callRoll asks the validators for their last final block, and returns why the node is behind them as Behind does.
 func (n *Node) callRoll(ctx context.Context) (code, why string) {
-	peers := len(n.connectedNodes())
+	peers := len(n.net.Nodes())
 	var r rollcall.Result
 	if !n.hasEnded() {
 		r = n.rollCall.Check(ctx)

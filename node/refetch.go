@@ -90,14 +90,14 @@ func (n *Node) hasAllFinalBlocks(ctx context.Context, aside *store.Aside) bool {
 		return false
 	}
 	sync := n.net.Sync()
-	return len(n.connectedNodes()) > 0 && !sync.Behind && !sync.MustCatchUp() && n.rollCall.Check(ctx).Current
+	return len(n.net.Nodes()) > 0 && !sync.Behind && !sync.MustCatchUp() && n.rollCall.Check(ctx).Current
 }
 
 // hasReachedTipOf reports whether the node has come as far as the damaged store, and as its peers.
 func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	tip := n.ledger.Tip()
 	if aside.Tip.Height == 0 { // only peers can tell how far that is
-		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return !n.isNode(p) })
+		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return p.Kind != p2p.KindNode })
 		if len(peers) == 0 || slices.ContainsFunc(peers, func(p p2p.Peer) bool { return p.Head.Tip.Height > tip.Tip.Height }) {
 			return false
 		}

@@ -99,8 +99,7 @@ func (r *repairs) restoreFacts() (facts health.Restore) {
 		facts.Remaining = time.Duration(min(float64(took)*float64(r.total-r.height)/float64(r.height), century))
 	}
 	facts.HasPeer = slices.ContainsFunc(peers, func(p p2p.Peer) bool {
-		isConnected := n.isNode(p) && p.DisconnectedAt.IsZero()
-		return isConnected && r.damaged != chain.Head{} && !r.damaged.Better(p.Head)
+		return p.IsConnectedNode() && r.damaged != chain.Head{} && !r.damaged.Better(p.Head)
 	})
 	return facts
 }
@@ -113,7 +112,7 @@ func (r *repairs) awaitChance(ctx context.Context, pause time.Duration) bool {
 	if !alone {
 		return sleep(ctx, pause)
 	}
-	for changed := r.node.net.Changed(); len(r.node.connectedNodes()) == 0; changed = r.node.net.Changed() {
+	for changed := r.node.net.Changed(); len(r.node.net.Nodes()) == 0; changed = r.node.net.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -153,7 +152,7 @@ type repairPeers struct{ node *Node }
 
 // askAnyPeer returns the first good answer.
 func askAnyPeer[T any](n *Node, ask func(peer.ID) (T, error)) (answer T, err error) {
-	peers := n.connectedNodes()
+	peers := n.net.Nodes()
 	err = errNoPeer
 	for _, i := range rand.Perm(len(peers)) {
 		if answer, err = ask(peers[i]); err == nil {

@@ -14,7 +14,7 @@ import (
 func findMissing(n *Node, validators []Validator, lapsed []chain.Address) {
 	sightings := map[chain.Address]health.Sighting{}
 	for _, p := range n.net.Peers() {
-		sightings[n.addresses.of(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: n.isNode(p) && p.DisconnectedAt.IsZero()}
+		sightings[n.addresses.of(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.IsConnectedNode()}
 	}
 	times := health.Timeline{Started: n.started, Waiting: waitingSince(n), Now: n.cfg.Now()}
 	// A node that waits for its link follows no votes, so its watch begins again afterwards.

@@ -56,7 +56,7 @@ func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 		})
 	}
 	for _, r := range n.remotes {
-		if r.Handshaked {
+		if r.handshaked {
 			add(&r.Peer, true)
 		}
 	}
@@ -64,7 +64,7 @@ func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 	for i := range n.departed {
 		p := &n.departed[i]
 		r := n.remotes[p.ID]
-		if p.Handshaked && (r == nil || !r.Handshaked) && slices.Contains(mayReturn, p.Reason) {
+		if p.Kind.HasStatus() && (r == nil || !r.handshaked) && slices.Contains(mayReturn, p.Reason) {
 			add(p, false)
 		}
 	}

@@ -24,7 +24,7 @@ func (n *Network) isValidator(id peer.ID) bool {
 
 // connectedValidators returns the peers that are validators.
 func (n *Network) connectedValidators() []peer.ID {
-	return slices.DeleteFunc(n.Handshaked(), func(id peer.ID) bool { return !n.isValidator(id) })
+	return slices.DeleteFunc(n.Nodes(), func(id peer.ID) bool { return !n.isValidator(id) })
 }
 
 // fellowValidators is connectedValidators at a validator, and nil elsewhere.

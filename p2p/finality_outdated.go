@@ -80,7 +80,7 @@ func (o *outdatedCheck) suspects() []peer.ID {
 	if n.cfg.Finality.AwaitsTrusted() != "" {
 		return nil // keys of former validators may have signed the certificate
 	}
-	return slices.DeleteFunc(n.Handshaked(), func(id peer.ID) bool { return !isRefusedChain(n.reputation.Record(id).PauseReason) })
+	return slices.DeleteFunc(n.Nodes(), func(id peer.ID) bool { return !isRefusedChain(n.reputation.Record(id).PauseReason) })
 }
 
 // check follows a peer's headers from the last final block to the certified one.

@@ -171,7 +171,7 @@ func (v *voters) requireWholeMesh() {
 
 // tell sends a line of /lp2p/direct/1 to all other nodes.
 func (v *voters) tell(from int, text []byte) {
-	for _, id := range v.nodes[from].Handshaked() {
+	for _, id := range v.nodes[from].NodesAndReaders() {
 		_ = v.nodes[from].client.withStream(v.t.Context(), id, nil, directProtocol, func(st lineStream) error {
 			must(0, st.send(text))
 			_, err := io.ReadAll(st) // an invalid line resets the stream

@@ -73,7 +73,7 @@ func TestOnlyNodesGetCompressedGossipOnEachTransport(t *testing.T) {
 			for _, h := range []host.Host{b.host, stock} {
 				must(0, h.Connect(t.Context(), at))
 				await(t, "the mesh", func() bool {
-					return slices.Contains(a.Mesh(), h.ID()) && slices.Contains(a.Handshaked(), h.ID())
+					return slices.Contains(a.Mesh(), h.ID()) && slices.Contains(a.NodesAndReaders(), h.ID())
 				})
 			}
 			await(t, "both sides", func() bool { return slices.Contains(b.Mesh(), a.host.ID()) && len(topic.ListPeers()) > 0 })
@@ -184,7 +184,7 @@ func TestNodeFollowsAPeerThatIsUpgradedAndDowngraded(t *testing.T) {
 				return slices.Equal(gossipStreams(a.host, h.ID(), ma.P_TCP), []protocol.ID{want, want}) && slices.Contains(a.Mesh(), h.ID())
 			})
 			must(0, h.Close())
-			await(t, "the end of the connection", func() bool { return len(a.Handshaked()) == 0 })
+			await(t, "the end of the connection", func() bool { return len(a.NodesAndReaders()) == 0 })
 		}
 		old, _ := hostWith(t, HostConfig{Key: key})
 		joinAsStranger(t, old, a, unsignedGossip...)

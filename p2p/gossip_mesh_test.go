@@ -24,7 +24,7 @@ func TestPrunedPeerSoonReturnsToTheMesh(t *testing.T) {
 
 		// The end of a ban clears the peer's points.
 		must(a.reputation.BanManually(b.host.ID(), time.Hour, ""))
-		await(t, "the end of the connection", func() bool { return len(a.Handshaked())+len(b.Handshaked()) == 0 })
+		await(t, "the end of the connection", func() bool { return len(a.NodesAndReaders())+len(b.NodesAndReaders()) == 0 })
 		must(a.reputation.Unban(b.host.ID()))
 		a.dial(t, b)
 		awaitWithin(t, 30*time.Second, "both meshes", func() bool { return len(a.Mesh())+len(b.Mesh()) == 2 })

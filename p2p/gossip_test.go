@@ -28,7 +28,7 @@ func TestNodesOfAnotherGenesisAreRefused(t *testing.T) {
 			if !x.Banned(y.host.ID()) {
 				t.Error("want a pause before the peer is dialled again, got none")
 			}
-			if len(x.Handshaked()) != 0 {
+			if len(x.NodesAndReaders()) != 0 {
 				t.Error("want no handshake with a peer of another chain, got one")
 			}
 			if got := x.log.count(`level=INFO msg="peer refused"`); got != 1 {
@@ -269,7 +269,7 @@ func TestUnresponsivePeersAreDisconnected(t *testing.T) {
 		a := start(t, newMemory(rules), nil)
 		b := start(t, newMemory(rules), nil)
 		a.dial(t, b)
-		await(t, "a handshake", func() bool { return a.peer(b).Handshaked })
+		await(t, "a handshake", func() bool { return a.peer(b).Kind.HasStatus() })
 		b.host.RemoveStreamHandler(statusProtocol)
 		b.host.RemoveStreamHandler(pulseProtocol)
 		awaitWithin(t, 2*statusInterval, "the end of the connection", func() bool { return !a.peer(b).DisconnectedAt.IsZero() })
@@ -288,7 +288,7 @@ func TestPeerAgentIsPlainText(t *testing.T) {
 		a := start(t, newMemory(rules), nil)
 		b := start(t, newMemory(rules), nil, func(c *Config) { c.Agent = "\x1b[2Jnode/1 \u202e\r\nü\u0085" })
 		a.dial(t, b)
-		await(t, "a handshake", func() bool { return a.peer(b).Handshaked })
+		await(t, "a handshake", func() bool { return a.peer(b).Kind.HasStatus() })
 		if got := a.peer(b).Agent; got != "[2Jnode/1 ü" {
 			t.Errorf("got agent %q, want control characters removed", got)
 		}

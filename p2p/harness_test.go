@@ -215,7 +215,7 @@ func startLine(t testing.TB, rules *chain.Rules) (a, b, c *testNode) {
 func awaitMesh(t testing.TB, a, b *testNode) {
 	t.Helper()
 	sees := func(x, y *testNode) bool {
-		return slices.Contains(x.Handshaked(), y.host.ID()) && slices.Contains(x.Mesh(), y.host.ID()) && x.hasTxStream(y)
+		return slices.Contains(x.NodesAndReaders(), y.host.ID()) && slices.Contains(x.Mesh(), y.host.ID()) && x.hasTxStream(y)
 	}
 	await(t, "two nodes to join each other's mesh", func() bool { return sees(a, b) && sees(b, a) })
 	time.Sleep(retryDelay / 2) // for the status exchanges that follow
@@ -405,6 +405,8 @@ func (m *memory) DueBlock() (b *chain.Block, src chain.Source, next time.Time) {
 func (m *memory) TakeUnblocked() (reverted, others []*chain.Transaction) { return nil, nil }
 
 func (m *memory) Required() chain.Cursor { return chain.Cursor{} }
+
+func (*memory) NoteProvedWork(*chain.RulePanicError, chain.Work) {}
 
 func (m *memory) RulesVersion() uint64 { return chain.SlotRules }
 

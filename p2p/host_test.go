@@ -207,7 +207,7 @@ func TestFiftyNodesBehindOneAddressConnect(t *testing.T) {
 		if err := dials.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "50 handshakes", func() bool { return len(a.Handshaked()) == 50 })
+		await(t, "50 handshakes", func() bool { return len(a.NodesAndReaders()) == 50 })
 	})
 }
 
@@ -295,7 +295,7 @@ func TestPrunedPeersAreReported(t *testing.T) {
 			b.dial(t, a)
 			others = append(others, b)
 		}
-		await(t, "the manager to know all four peers", func() bool { return len(a.Handshaked()) == 4 && manager.GetInfo().ConnCount == 4 })
+		await(t, "the manager to know all four peers", func() bool { return len(a.NodesAndReaders()) == 4 && manager.GetInfo().ConnCount == 4 })
 		time.Sleep(time.Second) // GossipSub dials again while it opens its streams
 		wrapped.TrimOpenConns(context.Background())
 		await(t, "two peers to be pruned", func() bool {

@@ -15,7 +15,7 @@ const ephemeralListedFor = time.Minute
 // announced the peer since, because the nodes of a large LAN do not all connect, or if the peer was ephemeral. announced
 // is the time of its last announcement. A peer that has caused trouble stays of interest.
 func (p Peer) isOutdated(announced, now time.Time) bool {
-	hasSlept := p.Reason == reputation.ReasonNoAnswer && p.Handshaked
+	hasSlept := p.Reason == reputation.ReasonNoAnswer && p.Kind.HasStatus()
 	isOrdinary := p.Reason == reputation.ReasonClosed || p.Reason == reputation.ReasonPruned || hasSlept
 	hasCausedTrouble := slices.ContainsFunc(p.Events, func(e reputation.PeerEvent) bool {
 		return e.Event == reputation.EventPenalized || e.Event == reputation.EventDropped

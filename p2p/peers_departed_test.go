@@ -35,7 +35,10 @@ func TestWhichDisconnectionsAreOutdated(t *testing.T) {
 		"ephemeral, and a culprit":  {agent: ephemeral, event: reputation.EventPenalized, at: time.Hour},
 		"ephemeral, and still here": {agent: ephemeral, isConnected: true, at: time.Hour},
 	} {
-		p := Peer{Agent: row.agent, Handshaked: !row.lacksStatus, Reason: cmp.Or(row.reason, reputation.ReasonClosed)}
+		p := Peer{Agent: row.agent, Kind: KindNode, Reason: cmp.Or(row.reason, reputation.ReasonClosed)}
+		if row.lacksStatus {
+			p.Kind = KindUnknown
+		}
 		p.Events = []reputation.PeerEvent{{Event: cmp.Or(row.event, reputation.EventDisconnected)}}
 		if !row.isConnected {
 			p.DisconnectedAt = left

@@ -46,5 +46,5 @@ func (r *remote) handshakeOutcome(lacksStatus bool) (isOver bool, err error) {
 	case r.Reason != "":
 		return true, errors.New(string(r.Reason))
 	}
-	return r.Handshaked, nil
+	return r.handshaked, nil
 }

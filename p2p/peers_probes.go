@@ -19,7 +19,7 @@ func isProbeAgent(agent string) bool { return strings.HasPrefix(agent, ProbeAgen
 func (n *Network) noteIdentified(e event.EvtPeerIdentificationCompleted) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if r := n.remotes[e.Peer]; r != nil && !r.Handshaked && isProbeAgent(e.AgentVersion) {
+	if r := n.remotes[e.Peer]; r != nil && !r.handshaked && isProbeAgent(e.AgentVersion) {
 		r.claimsProbe = true
 	}
 }
@@ -44,7 +44,7 @@ func (r *remote) isProbe() bool {
 	}
 	isTrouble := func(e reputation.PeerEvent) bool { return e.Event != reputation.EventDisconnected }
 	wasDisconnected := r.Reason != "" && r.Reason != reputation.ReasonClosed
-	return !r.Handshaked && !wasDisconnected && !slices.ContainsFunc(record.Events, isTrouble)
+	return !r.handshaked && !wasDisconnected && !slices.ContainsFunc(record.Events, isTrouble)
 }
 
 // ProbeAgent begins the agent of a host that connects with a temporary key, only to ask something (protocol §8).

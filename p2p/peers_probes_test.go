@@ -69,7 +69,7 @@ func TestOnlyProbesVanishFromThePeers(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(100 * time.Millisecond)
-				if row.want == "" && !row.hasOtherChain && !a.Peers()[0].IsProbe {
+				if row.want == "" && !row.hasOtherChain && !a.Peers()[0].IsTransient {
 					t.Error("want it listed as a probe while it is connected")
 				}
 				if row.visit != nil {

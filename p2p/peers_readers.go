@@ -55,10 +55,7 @@ func (n *Network) identifiedAgent(id peer.ID) string {
 
 const agentKey = "AgentVersion" // in the peerstore
 
-// Nodes returns the peers of Handshaked that are not readers.
-func (n *Network) Nodes() []peer.ID { return slices.DeleteFunc(n.Handshaked(), n.lacksChain) }
-
-// HasMetNetwork reports whether a peer of Handshaked is known to be a node, or was named by the user. The status of a
+// HasMetNetwork reports whether a peer with a status is known to be a node, or was named by the user. The status of a
 // reader can overtake its identify, so a peer that is not identified counts only after a moment. The protocol allows a
 // node to lack identify.
 func (n *Network) HasMetNetwork() bool {
@@ -67,14 +64,9 @@ func (n *Network) HasMetNetwork() bool {
 	for id, r := range n.remotes {
 		skipsIdentify := !n.isIdentified(id) && n.cfg.Now().Sub(r.Connected) >= handshakeTimeout
 		isNode := n.offersSync(id) || skipsIdentify
-		if r.Handshaked && (isNode || n.cfg.Configured(id)) {
+		if r.handshaked && (isNode || n.cfg.Configured(id)) {
 			return true
 		}
 	}
 	return false
-}
-
-// LacksChain reports whether a connected peer is known to be a reader or a guest. It does not block.
-func (n *Network) LacksChain(id peer.ID) bool {
-	return n.lacksChain(id) || n.isGuest(id) // A guest may lack identify.
 }

@@ -118,7 +118,8 @@ func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 				_, hasClock := a.Clocks()[h.ID()]
 				for what, counts := range map[string]bool{
 					"the nodes":         slices.Contains(a.Nodes(), h.ID()),
-					"the list":          !a.Peers()[0].IsReader,
+					"the list":          a.Peers()[0].Kind == KindNode,
+					"the counts":        a.CountPeers()[KindNode] == 1,
 					"the clocks":        hasClock,
 					"the peers of sync": len(a.client.Peers(func(chain.Head) bool { return true })) > 0,
 				} {
@@ -127,11 +128,15 @@ func TestOnlyIdentifyDecidesWhetherAPeerIsAReader(t *testing.T) {
 					}
 				}
 
+				if !slices.Contains(a.NodesAndReaders(), h.ID()) || !a.Peers()[0].Kind.HasStatus() {
+					t.Error("users do not see it among the peers")
+				}
+
 				_ = h.Close()
-				await(t, "it to leave", func() bool { return len(a.Handshaked()) == 0 })
+				await(t, "it to leave", func() bool { return len(a.NodesAndReaders()) == 0 })
 				time.Sleep(time.Hour) // libp2p forgets its protocols
-				if left := a.Peers()[0]; left.IsReader == row.isNode {
-					t.Errorf("after it has left, it is listed as a reader: %t", left.IsReader)
+				if left := a.Peers()[0]; (left.Kind == KindReader) == row.isNode {
+					t.Errorf("after it has left, it is listed with the kind %d", left.Kind)
 				}
 			})
 		})

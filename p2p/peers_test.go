@@ -86,7 +86,7 @@ func TestSecondBadBlockBansItsSenderAndNotItsRelayer(t *testing.T) {
 		if unbanned, err := b.Unban(a.host.ID()); err != nil || !unbanned {
 			t.Fatalf("want the peer unbanned, got %t, %v", unbanned, err)
 		}
-		a.dialUntil(t, b, "another handshake", func() bool { return b.peer(a).Handshaked })
+		a.dialUntil(t, b, "another handshake", func() bool { return b.peer(a).Kind.HasStatus() })
 	})
 }
 
@@ -140,7 +140,7 @@ func TestReconnectingKeepsPenalties(t *testing.T) {
 		}
 		a.Network.mu.Unlock()
 		b.dial(t, a)
-		await(t, "another handshake", func() bool { return a.peer(b).Handshaked })
+		await(t, "another handshake", func() bool { return a.peer(b).Kind.HasStatus() })
 		if got := a.peer(b); !got.PausedUntil.Equal(until) || got.PauseReason != reputation.ReasonFalseWork {
 			t.Errorf("got a sync pause until %s (%s), want %s", got.PausedUntil, got.PauseReason, until)
 		}
@@ -200,7 +200,7 @@ func TestSavedBansHoldAfterRestart(t *testing.T) {
 		if unbanned, err := a.Unban(b.host.ID()); !unbanned || err != nil || len(saved) != 0 {
 			t.Errorf("want the peer unbanned and no ban saved, got %t, %v, %v", unbanned, err, saved)
 		}
-		b.dialUntil(t, a, "a handshake", func() bool { return a.peer(b).Handshaked })
+		b.dialUntil(t, a, "a handshake", func() bool { return a.peer(b).Kind.HasStatus() })
 	})
 }
 
@@ -263,10 +263,10 @@ func TestMostReportedAddressComesFirst(t *testing.T) {
 	t.Parallel()
 	n := &Network{remotes: map[peer.ID]*remote{}}
 	for id, ip := range map[peer.ID]string{"a": "192.0.2.9", "b": "192.0.2.9", "c": "192.0.2.1", "d": "192.0.2.2", "e": "192.0.2.3", "f": "192.0.2.4"} {
-		n.remotes[id] = &remote{Peer: Peer{Handshaked: true}, observed: ma.StringCast("/ip4/" + ip + "/tcp/9470")}
+		n.remotes[id] = &remote{handshaked: true, observed: ma.StringCast("/ip4/" + ip + "/tcp/9470")}
 	}
 	n.remotes["no handshake"] = &remote{observed: ma.StringCast("/ip4/192.0.2.0/tcp/9470")}
-	n.remotes["silent"] = &remote{Peer: Peer{Handshaked: true}}
+	n.remotes["silent"] = &remote{handshaked: true}
 	if got := n.ObservedAddrs(); !slices.Equal(got, []string{"192.0.2.9", "192.0.2.1", "192.0.2.2", "192.0.2.3"}) {
 		t.Errorf("got %v", got)
 	}

@@ -31,7 +31,7 @@ var relayResources = relay.Resources{
 // needsRelay reports whether a peer may be a relay, and this machine has only private IPv4 addresses.
 func (r *reachability) needsRelay() bool {
 	own, err := r.n.host.Network().InterfaceListenAddresses()
-	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) && slices.ContainsFunc(r.n.Handshaked(), r.mayRelay)
+	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) && slices.ContainsFunc(r.n.NodesAndReaders(), r.mayRelay)
 }
 
 // mayRelay reports whether a peer says that it relays, or has an address at which it could. IPv6
@@ -49,7 +49,7 @@ func (r *reachability) mayRelay(id peer.ID) bool {
 func (r *reachability) findRelays(ctx context.Context, most int) <-chan peer.AddrInfo {
 	found := make(chan peer.AddrInfo, most)
 	var probes sync.WaitGroup
-	for _, id := range r.n.Handshaked() {
+	for _, id := range r.n.NodesAndReaders() {
 		if !r.mayRelay(id) {
 			continue
 		}

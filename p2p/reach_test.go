@@ -73,7 +73,7 @@ func TestRelayThatStartsLaterIsFound(t *testing.T) {
 
 // searchRelay gives the peers of a node public addresses, and makes the node search for a relay.
 func searchRelay(t *testing.T, home *testNode) (reserved func() bool) {
-	for _, id := range home.Handshaked() {
+	for _, id := range home.NodesAndReaders() {
 		home.host.Peerstore().AddAddr(id, ma.StringCast("/ip4/5.5.1.1/tcp/9470"), time.Hour)
 	}
 	updates := must(home.host.EventBus().Subscribe(new(event.EvtAutoRelayAddrsUpdated)))

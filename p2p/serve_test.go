@@ -304,7 +304,7 @@ func TestEveryRequestHasADeadline(t *testing.T) {
 		a.mine(t, 1, "a")
 		a.drip()
 		b.dial(t, a)
-		await(t, "a handshake", func() bool { return b.peer(a).Handshaked })
+		await(t, "a handshake", func() bool { return b.peer(a).Kind.HasStatus() })
 		began := time.Now()
 		_, err := b.askForHeaders(t.Context(), a)
 		if took := time.Since(began); took.Truncate(5*time.Second) != transfer.Grace || reputation.ReasonOf(err) != reputation.ReasonStalled {

@@ -85,7 +85,7 @@ func (n *Network) confirmStatus(ctx context.Context, id peer.ID) *status {
 	own := n.status()
 	n.mu.Lock()
 	r := n.remotes[id]
-	wasSame := r != nil && r.Handshaked && r.Head == own.head()
+	wasSame := r != nil && r.handshaked && r.Head == own.head()
 	n.mu.Unlock()
 	if !wasSame || !supports(n.host, id, pulseProtocol) {
 		return nil

@@ -80,7 +80,7 @@ func TestOnlyTheOpenerMovesARestingStream(t *testing.T) {
 			}
 		}
 		before := byHigh.Load() + byLow.Load()
-		acceptor.remote(acceptor.Handshaked()[0]).notePool(true)
+		acceptor.remote(acceptor.NodesAndReaders()[0]).notePool(true)
 		time.Sleep(5 * time.Minute)
 		if byHigh.Load()+byLow.Load() != before {
 			t.Error("news that only the acceptor has got has ended the stream")

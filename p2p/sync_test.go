@@ -47,7 +47,7 @@ func TestSyncedBlocksAreAnnounced(t *testing.T) {
 		a := start(t, chainOf(t, rules, 50, "a"), nil)
 		b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
 		b.dial(t, c)
-		await(t, "a handshake of b and c", func() bool { return b.peer(c).Handshaked && c.peer(b).Handshaked })
+		await(t, "a handshake of b and c", func() bool { return b.peer(c).Kind.HasStatus() && c.peer(b).Kind.HasStatus() })
 		a.dial(t, b)
 		awaitTip(t, c, a.memory.Tip().Tip.Hash)
 	})

@@ -104,7 +104,7 @@ func TestTransactionsFollowAPeerThatIsUpgradedAndDowngraded(t *testing.T) {
 		}
 		leave := func(h host.Host) {
 			must(0, h.Close())
-			await(t, "the end of the connection", func() bool { return len(a.Handshaked()) == 0 })
+			await(t, "the end of the connection", func() bool { return len(a.NodesAndReaders()) == 0 })
 		}
 		requirePlainLine := func(h host.Host, tx *chain.Transaction) {
 			t.Helper()

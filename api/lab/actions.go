@@ -177,7 +177,7 @@ func awaitSameTip(ctx context.Context, online []*host) error {
 		if time.Since(retry) > 500*time.Millisecond {
 			retry = time.Now()
 			for _, h := range online {
-				if len(h.node.Network().Handshaked()) < len(online)-1 {
+				if len(h.node.Network().Nodes()) < len(online)-1 {
 					_ = h.node.Reload(h.config) // dials the others now
 				}
 			}

@@ -91,7 +91,7 @@ func publishForgery(ctx context.Context, forger *host, honest []*host) (forged *
 // meshOf returns the nodes to which the forger sends its blocks directly, and which read its messages.
 func meshOf(forger *host, nodes []*host) (mesh []*host) {
 	for _, h := range nodes {
-		if h.isAmong(forger.node.Network().Mesh()) && forger.isAmong(h.node.Network().Handshaked()) {
+		if h.isAmong(forger.node.Network().Mesh()) && forger.isAmong(h.node.Network().Nodes()) {
 			mesh = append(mesh, h)
 		}
 	}

@@ -43,7 +43,7 @@ func TestEndedLedgerHasOneCalmLineAndOffersNoRecording(t *testing.T) {
 	for _, other := range nodes[1:] {
 		other.stop()
 	}
-	n.until("no peers", func() bool { return len(n.Network().Handshaked()) == 0 })
+	n.until("no peers", func() bool { return len(n.Network().NodesAndReaders()) == 0 })
 	b.awaitText(".hero", "Last block") // without a reload by the user
 	b.await(`document.body?.dataset.ready === "true"`)
 	day := eval[string](b, `new Date(`+itoa(int(ending.LastBlock(n.Ledger()).Timestamp))+`).toLocaleDateString("sv")`)

@@ -52,7 +52,7 @@ func startLedger(t *testing.T, changes ...func(*chain.Params)) (nodes []*liveNod
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
-		n.until("connect to the others", func() bool { return len(n.Network().Handshaked()) == len(nodes)-1 })
+		n.until("connect to the others", func() bool { return len(n.Network().NodesAndReaders()) == len(nodes)-1 })
 	}
 	for _, n := range nodes {
 		if err := n.Adoption().Consent(t.Context(), chain.PairRules, false); err != nil {

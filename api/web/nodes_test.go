@@ -163,7 +163,7 @@ func cluster(t testing.TB, p chain.Params, agents ...string) []*liveNode {
 		all = append(all, n)
 	}
 	for _, n := range all {
-		n.until("connect to the others", func() bool { return len(n.Network().Handshaked()) == len(all)-1 })
+		n.until("connect to the others", func() bool { return len(n.Network().NodesAndReaders()) == len(all)-1 })
 	}
 	return all
 }

@@ -17,7 +17,7 @@ func TestPeersViewNamesTheInvalidBlockOfAPeerThatHasLeft(t *testing.T) {
 	honest := nodes[0]
 	forger := nodes[1]
 	tip := b.checkMinerNames(honest, forger)
-	forger.until("the mesh", func() bool { return len(forger.Network().Mesh()) == 1 && len(honest.Network().Handshaked()) == 1 })
+	forger.until("the mesh", func() bool { return len(forger.Network().Mesh()) == 1 && len(honest.Network().NodesAndReaders()) == 1 })
 	header := tip.Header
 	_, header.Miner = keyOf(2)
 	if err := forger.Network().PublishBlock(t.Context(), chain.NewBlock(header, nil)); err != nil {

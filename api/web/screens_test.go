@@ -122,7 +122,7 @@ func healthy(t *testing.T) *liveNode {
 		height := peer.mine(0, "", 1).Height
 		n.until("the peer's block", func() bool { return n.Ledger().Tip().Tip.Height >= height })
 	}
-	n.until("three peers", func() bool { return len(n.Network().Handshaked()) == 3 })
+	n.until("three peers", func() bool { return len(n.Network().NodesAndReaders()) == 3 })
 	_, bob := keyOf(2)
 	n.send(2, chain.Transaction{Data: record("report.pdf", strings.Repeat("5e", 32), 48_200)})
 	n.send(1, chain.Transaction{To: bob, Amount: 12, Fee: 1, Data: "lunch"})

@@ -26,7 +26,7 @@ func (d *desk) laggingNode(catchesUp bool) string {
 		peer := nodetest.Start(d.t, cfg)
 		nodetest.AwaitPeers(d.t, 1, n, peer)
 		peer.Stop()
-		nodetest.Await(d.t, "the loss of the peer", func() bool { return len(n.Network().Handshaked()) == 0 })
+		nodetest.Await(d.t, "the loss of the peer", func() bool { return len(n.Network().NodesAndReaders()) == 0 })
 	}
 	catchUp := sync.OnceFunc(func() {
 		blocks, err := d.node.Ledger().ExportSource().Blocks(d.t.Context(), 1, 100)

@@ -232,7 +232,7 @@ func (v *virtualNetwork) awaitOneLedger(nodes []*virtualNode) {
 	v.await("one ledger", func() bool {
 		for _, n := range nodes {
 			code, _ := n.Behind(v.t.Context())
-			if code != "" || len(n.Network().Handshaked()) < len(nodes)-1 || n.Ledger().Tip().Tip.Hash != nodes[0].Ledger().Tip().Tip.Hash {
+			if code != "" || len(n.Network().NodesAndReaders()) < len(nodes)-1 || n.Ledger().Tip().Tip.Hash != nodes[0].Ledger().Tip().Tip.Hash {
 				return false
 			}
 		}

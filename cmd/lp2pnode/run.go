@@ -227,7 +227,7 @@ func statusLine(n *node.Node) string {
 			break
 		}
 	}
-	return fmt.Sprintf("STATUS=height %d, %s, %s", n.Ledger().Tip().Tip.Height, count(len(n.Network().Handshaked()), "peer"), state)
+	return fmt.Sprintf("STATUS=height %d, %s, %s", n.Ledger().Tip().Tip.Height, count(len(n.Network().NodesAndReaders()), "peer"), state)
 }
 
 // listenAPI opens the API's address, unless it is "".

@@ -125,7 +125,7 @@ func cluster(b *testing.B, w *workload, count int) []*node.Node {
 		nodes = append(nodes, nodetest.Start(b, cfg).Node)
 	}
 	for _, n := range nodes {
-		for len(n.Network().Handshaked()) < count-1 || len(n.Network().Mesh()) == 0 {
+		for len(n.Network().NodesAndReaders()) < count-1 || len(n.Network().Mesh()) == 0 {
 			select {
 			case <-n.Network().Changed():
 			case <-time.After(10 * time.Millisecond): // there is no event for the mesh

@@ -169,7 +169,7 @@ func TestStoppedNodeThatHasBannedItsOnlyPeerBlamesNoFirewall(t *testing.T) {
 	cfg.DataDir, cfg.Bootstrap = t.TempDir(), other.Addrs()
 	n := nodetest.Start(t, cfg)
 	nodetest.AwaitPeers(t, 1, n)
-	id := n.Network().Handshaked()[0]
+	id := n.Network().NodesAndReaders()[0]
 	n.Stop()
 	other.Stop()
 	cfg.Bootstrap = nil

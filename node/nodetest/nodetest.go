@@ -83,7 +83,7 @@ func Open(t testing.TB, cfg node.Config) *node.Node {
 // State implements Member.
 func (n *Node) State() State {
 	tip := n.Ledger().Tip().Tip
-	return State{Height: tip.Height, Tip: tip.Hash, Peers: len(n.Network().Handshaked())}
+	return State{Height: tip.Height, Tip: tip.Hash, Peers: len(n.Network().NodesAndReaders())}
 }
 
 // State is the part of a node that tests wait for.

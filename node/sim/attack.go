@@ -149,7 +149,7 @@ func refused(nodes []*Node) (all, overRate uint64) {
 func lostConnections(nodes []*Node) []string {
 	var list []string
 	for _, n := range nodes {
-		connected := n.Network().Handshaked()
+		connected := n.Network().NodesAndReaders()
 		for _, other := range nodes {
 			if slices.Contains(n.entries, other.Addr()) && !slices.Contains(connected, other.id) {
 				list = append(list, fmt.Sprintf("%s from %s", n, other))

@@ -258,7 +258,7 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 		s := New(t, attackConfig(5, slices.Repeat([]Behaviour{Eclipse()}, 50)...))
 		victim := s.Nodes[0]
 		a := s.Attack(1, 2*time.Minute, 2*interval)
-		if peers := len(victim.Network().Handshaked()); peers < 40 {
+		if peers := len(victim.Network().NodesAndReaders()); peers < 40 {
 			t.Errorf("want about 50 bad peers at the node, got %d peers", peers)
 		}
 		s.Leave(victim)
@@ -277,7 +277,7 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 			s.Restart(others...)
 			time.Sleep(time.Minute)
 			s.RequireOneTip(2 * interval)
-			connected := victim.Network().Handshaked()
+			connected := victim.Network().NodesAndReaders()
 			honest := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return !slices.Contains(connected, n.id) })
 			if len(honest) < 2 {
 				t.Errorf("want the node connected to the others, got %d of %d", len(honest), len(others))
@@ -367,7 +367,7 @@ func timeToSync(t *testing.T, bad int, behaviour Behaviour) (took time.Duration)
 		for n.Ledger().Tip().Tip.Hash != want.Hash {
 			time.Sleep(10 * time.Millisecond)
 			state := n.Network().Sync()
-			if len(n.Network().Handshaked()) > 0 && n.Ledger().Tip().Tip.Height < want.Height && !state.MustCatchUp() {
+			if len(n.Network().NodesAndReaders()) > 0 && n.Ledger().Tip().Tip.Height < want.Height && !state.MustCatchUp() {
 				t.Fatalf("after %s, at height %d of %d, it reports that it is synced: %+v",
 					time.Since(began), n.Ledger().Tip().Tip.Height, want.Height, state)
 			}

@@ -43,7 +43,7 @@ func (s *Sim) keepOnly(n *Node, peers ...*Node) {
 			must(other.Network().Ban(n.id, 24*time.Hour, "test"))
 		}
 	}
-	s.await("the chosen peers", time.Minute, func() bool { return len(n.Network().Handshaked()) == len(peers) })
+	s.await("the chosen peers", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) == len(peers) })
 }
 
 // siteConfig has four validators and two followers.
@@ -71,7 +71,7 @@ func TestSiteThatIsCutOffIsBehind(t *testing.T) {
 		s.Leave(site[0])
 		s.Restart(site[0])
 		s.requireBehind("at the start", "no_peers", site[0])
-		s.await("a peer", time.Minute, func() bool { return len(site[0].Network().Handshaked()) > 0 })
+		s.await("a peer", time.Minute, func() bool { return len(site[0].Network().NodesAndReaders()) > 0 })
 		s.requireBehind("after the start", "no_quorum", site...)
 
 		s.Heal()
@@ -100,7 +100,7 @@ func TestWarningOfNoQuorumEndsWhenTheValidatorsConnect(t *testing.T) {
 			t.Errorf("want a warning, got %+v", n.Node.Warnings())
 		}
 		s.Restart(late...)
-		s.await("its peers", time.Minute, func() bool { return len(n.Network().Handshaked()) == 3 })
+		s.await("its peers", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) == 3 })
 		if w := warningOf(n, "no_quorum"); w.Code != "" {
 			t.Errorf("want no warning with all validators connected, got %+v", w)
 		}
@@ -168,7 +168,7 @@ func (s *Sim) restartWithoutRollCall(n *Node) {
 	}
 	s.Restart(n)
 	h.RemoveStreamHandler("/lp2p/rollcall/1")
-	s.await("its peers", time.Minute, func() bool { return len(n.Network().Handshaked()) == len(s.Nodes)-1 })
+	s.await("its peers", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) == len(s.Nodes)-1 })
 }
 
 func TestValidatorsOfAnEarlierReleaseCountOnlyAsPeers(t *testing.T) {

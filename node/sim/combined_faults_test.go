@@ -66,7 +66,7 @@ func newPacedMixedLedger(t *testing.T, mode rulesMode, validators int, seed uint
 
 func (l mixedLedger) awaitMesh() {
 	peers := len(l.Nodes) + len(l.faulty) - 1
-	l.await("all connections", 2*time.Minute, each(l.Nodes, func(n *Node) bool { return len(n.Network().Handshaked()) == peers }))
+	l.await("all connections", 2*time.Minute, each(l.Nodes, func(n *Node) bool { return len(n.Network().NodesAndReaders()) == peers }))
 }
 
 func (l mixedLedger) members() (members []*Node) {

@@ -89,7 +89,7 @@ func (s *Sim) runAsEarlierRelease(n *Node) {
 func (s *Sim) growAboveEnd(n *Node) chain.Hash {
 	s.t.Helper()
 	s.runAsEarlierRelease(n)
-	s.await("its peers", time.Minute, func() bool { return len(n.Network().Handshaked()) > 0 })
+	s.await("its peers", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) > 0 })
 	record := s.sign(unsignedRecord(2, "above the end"))
 	s.includeAt(n, record)
 	s.await("blocks above the end", 2*time.Minute, func() bool { return n.Ledger().Tip().Tip.Height > n.Ledger().Final().Height+3 })

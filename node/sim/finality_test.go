@@ -164,7 +164,7 @@ func TestMajorityOfHashPowerCannotRewrite(t *testing.T) {
 		want := rest.Final().Height
 		s.Heal()
 		healed := time.Now()
-		for len(s.Nodes[0].Network().Handshaked()) == 0 && time.Since(healed) < time.Minute {
+		for len(s.Nodes[0].Network().NodesAndReaders()) == 0 && time.Since(healed) < time.Minute {
 			time.Sleep(100 * time.Millisecond)
 		}
 		t.Logf("connected after %v", time.Since(healed))

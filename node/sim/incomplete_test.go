@@ -95,7 +95,7 @@ func TestTwoNodesWithoutTheirDisksDoNotTakeEachOtherForWhole(t *testing.T) {
 		}
 		s.Restart(s.Nodes[:2]...)
 		n := s.Nodes[0]
-		s.await("a peer", time.Minute, func() bool { return len(n.Network().Handshaked()) > 0 })
+		s.await("a peer", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) > 0 })
 		_, err := n.Node.Backup(t.Context(), "/backup", nil)
 		wantIncomplete(t, "with an empty peer", err, n.Node.Export(t.Context(), io.Discard, io.Discard, nil))
 		s.Restart(s.Nodes[2:]...)

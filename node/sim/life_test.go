@@ -180,8 +180,8 @@ func (l *life) check() {
 			}
 		}
 	}
-	if s := l.stranger; s != nil && (s.Ledger().Tip().Tip.Height > 0 || len(s.Network().Handshaked()) > 0) {
-		l.t.Fatalf("a stranger is connected to %v, and has %d blocks", s.Network().Handshaked(), s.Ledger().Tip().Tip.Height)
+	if s := l.stranger; s != nil && (s.Ledger().Tip().Tip.Height > 0 || len(s.Network().NodesAndReaders()) > 0) {
+		l.t.Fatalf("a stranger is connected to %v, and has %d blocks", s.Network().NodesAndReaders(), s.Ledger().Tip().Tip.Height)
 	}
 }
 

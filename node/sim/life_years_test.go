@@ -118,7 +118,7 @@ func (l *life) awayNodesReturn(now int64) {
 
 // followAdvice waits until a node that has returned is connected, and does what it advises if it cannot connect.
 func (l *life) followAdvice(n *Node) {
-	isConnected := func() bool { return len(n.Network().Handshaked()) > 0 }
+	isConnected := func() bool { return len(n.Network().NodesAndReaders()) > 0 }
 	advises := func(fix string) bool {
 		return slices.ContainsFunc(n.Node.MissingPeers(), func(m bootstrap.MissingPeer) bool { return strings.Contains(m.Fix, fix) })
 	}

@@ -73,7 +73,7 @@ func (s *Sim) await(what string, within time.Duration, ok func() bool) time.Dura
 		for _, n := range s.Running() {
 			f, tip := n.finality(), n.Ledger().Tip().Tip
 			s.logf("%s: tip %d %s, final %d by decision %d, round %d, %d peers, %d bans, validates %t, silent %q, conflict %v, sync %+v", n,
-				tip.Height, tip.Hash.Short(), f.Final.Height, f.Final.Seq, f.Round, len(n.Network().Handshaked()), len(n.Network().Bans()), f.Validates, f.Silent, f.Conflict, n.Network().Sync())
+				tip.Height, tip.Hash.Short(), f.Final.Height, f.Final.Seq, f.Round, len(n.Network().NodesAndReaders()), len(n.Network().Bans()), f.Validates, f.Silent, f.Conflict, n.Network().Sync())
 		}
 		s.t.Fatalf("want %s within %v", what, within)
 	}
@@ -210,7 +210,7 @@ func TestNotarizedBlockIsFetchedAtAnyDepth(t *testing.T) {
 			t.Fatal("want no decision yet, and a heavier branch")
 		}
 		s.Heal()
-		s.await("a connection", time.Minute, func() bool { return len(d.Network().Handshaked()) == 2 })
+		s.await("a connection", time.Minute, func() bool { return len(d.Network().NodesAndReaders()) == 2 })
 		s.awaitNewFinal(12*time.Second, a, c, d)
 	})
 }

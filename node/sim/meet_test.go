@@ -98,7 +98,7 @@ func (m *meeting) requireMet(after string, other *Node) {
 		time.Sleep(time.Second)
 		lacking := slices.IndexFunc(m.Nodes, func(a *Node) bool {
 			return slices.ContainsFunc(m.Nodes, func(b *Node) bool {
-				return (m.wants(a, b) || m.wants(b, a)) && !slices.Contains(a.Network().Handshaked(), b.id)
+				return (m.wants(a, b) || m.wants(b, a)) && !slices.Contains(a.Network().NodesAndReaders(), b.id)
 			})
 		})
 		if lacking < 0 {
@@ -230,7 +230,7 @@ func TestValidatorsFindEachOtherAmongManyPeers(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		for _, a := range s.Nodes[:validators] {
 			for _, b := range s.Nodes[:a.Index] {
-				if !slices.Contains(a.Network().Handshaked(), b.id) {
+				if !slices.Contains(a.Network().NodesAndReaders(), b.id) {
 					t.Errorf("%s is not connected to %s", a, b)
 				}
 			}
@@ -330,7 +330,7 @@ func TestSoleValidatorIsNotCutOffWithoutItsFollower(t *testing.T) {
 		validator.waits, follower.entries = true, []string{validator.Addr()}
 		s.start(validator, follower)
 		time.Sleep(2 * time.Second)
-		if len(validator.Network().Handshaked()) != 1 {
+		if len(validator.Network().NodesAndReaders()) != 1 {
 			t.Fatal("want the follower connected")
 		}
 		s.Leave(follower)

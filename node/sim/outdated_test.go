@@ -177,7 +177,7 @@ func TestOutdatedNodeStopsAndAsksForAnUpgrade(t *testing.T) {
 				if more := n.Node.Miner().State().Blocks - made; more > 0 {
 					t.Errorf("want no more blocks, got %d", more)
 				}
-				if bans := n.Network().Bans(); len(bans) > 0 || len(n.Network().Handshaked()) == 0 {
+				if bans := n.Network().Bans(); len(bans) > 0 || len(n.Network().NodesAndReaders()) == 0 {
 					t.Errorf("want the peer connected, got the bans %+v", bans)
 				}
 				problems := slices.DeleteFunc(n.Node.Checks(), func(c node.Check) bool { return c.OK })

@@ -68,7 +68,7 @@ func TestNodesDialFewMorePeersThanTheyLack(t *testing.T) {
 		s.requirePeers(enoughPeers)
 		peers := 0
 		for _, n := range s.Nodes {
-			peers += len(n.Network().Handshaked())
+			peers += len(n.Network().NodesAndReaders())
 		}
 		average := peers / len(s.Nodes)
 		s.logf("%d peers on average", average)
@@ -84,7 +84,7 @@ func (s *Sim) requirePeers(want int) {
 	s.t.Helper()
 	least, most := len(s.Nodes)+len(s.Bad), 0
 	for _, n := range s.Running() {
-		connected := len(n.Network().Handshaked())
+		connected := len(n.Network().NodesAndReaders())
 		least, most = min(least, connected), max(most, connected)
 	}
 	s.logf("each node has %d to %d peers", least, most)

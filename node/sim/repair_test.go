@@ -68,8 +68,8 @@ func TestFormerValidatorDoesNotMisleadARepair(t *testing.T) {
 		s.Partition([]int{founder.Index, n.Index})
 		s.Restart(n)
 		time.Sleep(30 * time.Second)
-		if n.Ledger().Tip().Tip.Height > 0 || n.Node.Refetching() == "" || len(n.Network().Handshaked()) == 0 {
-			t.Fatalf("with the peers %v, the node is at height %d", n.Network().Handshaked(), n.Ledger().Tip().Tip.Height)
+		if n.Ledger().Tip().Tip.Height > 0 || n.Node.Refetching() == "" || len(n.Network().NodesAndReaders()) == 0 {
+			t.Fatalf("with the peers %v, the node is at height %d", n.Network().NodesAndReaders(), n.Ledger().Tip().Tip.Height)
 		}
 		s.Heal()
 		s.await("the repair", 5*time.Minute, n.isWhole)

@@ -38,7 +38,7 @@ func TestSettledNodeFindsANewcomerThatCannotDialIt(t *testing.T) {
 				time.Sleep(3 * time.Minute)
 				s.Leave(s.Nodes[0])
 				s.await("the newcomer's peers", time.Minute, func() bool {
-					return len(newcomer.Network().Handshaked()) == c.hidden+c.open && !slices.Contains(newcomer.Network().Handshaked(), s.Nodes[0].id)
+					return len(newcomer.Network().NodesAndReaders()) == c.hidden+c.open && !slices.Contains(newcomer.Network().NodesAndReaders(), s.Nodes[0].id)
 				})
 				for _, p := range newcomer.Network().Peers() {
 					if p.ID == s.Nodes[1].id && p.Direction != "inbound" {

@@ -34,7 +34,7 @@ func (s *Sim) idleTraffic() float64 {
 	before := sentBytes(s.Nodes)
 	time.Sleep(period)
 	daily := 2 * float64(24*time.Hour/period) * float64(sentBytes(s.Nodes)-before) / 1e6 / float64(len(s.Nodes))
-	s.t.Logf("with %d peers, a node sends and receives %.1f MB a day", len(s.Nodes[0].Network().Handshaked()), daily)
+	s.t.Logf("with %d peers, a node sends and receives %.1f MB a day", len(s.Nodes[0].Network().NodesAndReaders()), daily)
 	return daily
 }
 
@@ -68,13 +68,13 @@ func TestRestingValidatorsNoticeInTime(t *testing.T) {
 
 			restBefore(try)
 			s.Partition([]int{one.Index}, []int{others[0].Index, others[1].Index, others[2].Index})
-			times.await(s, "a dead validator", 24*time.Second, each(others, func(n *Node) bool { return len(n.Network().Handshaked()) == 2 }))
+			times.await(s, "a dead validator", 24*time.Second, each(others, func(n *Node) bool { return len(n.Network().NodesAndReaders()) == 2 }))
 			s.Record(others[0].Index)
 			restBefore(try)
 			s.Heal()
 			height := others[0].Ledger().Final().Height
 			times.await(s, "a healed partition", 2*time.Minute, func() bool { return one.Ledger().Final().Height >= height })
-			s.await("all peers", 2*time.Minute, each(s.Nodes, func(n *Node) bool { return len(n.Network().Handshaked()) == 3 }))
+			s.await("all peers", 2*time.Minute, each(s.Nodes, func(n *Node) bool { return len(n.Network().NodesAndReaders()) == 3 }))
 		}
 	})
 }

@@ -128,8 +128,8 @@ func (l *List) Offer(next *Document) error {
 
 // Network is what Run needs of p2p.
 type Network interface {
-	Handshaked() []peer.ID    // connected peers of this chain
-	Changed() <-chan struct{} // closed when Handshaked may have changed
+	NodesAndReaders() []peer.ID // connected peers of this chain
+	Changed() <-chan struct{}   // closed when NodesAndReaders may have changed
 }
 
 // Run exchanges the list with each new peer, and with all after a change, until ctx ends. It
@@ -155,7 +155,7 @@ func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logg
 			log.Info("disconnecting a peer that is not a member", "peer", id)
 			_ = h.Network().ClosePeer(id)
 		}
-		connected := net.Handshaked()
+		connected := net.NodesAndReaders()
 		maps.DeleteFunc(sent, func(id peer.ID, _ <-chan struct{}) bool { return !slices.Contains(connected, id) })
 		for _, id := range connected {
 			if sent[id] == changed || !l.Admits(id) {

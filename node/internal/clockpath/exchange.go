@@ -124,7 +124,7 @@ func (f *Finder) peersToAsk() []peer.ID {
 	if !wanted {
 		return nil
 	}
-	peers := f.net.Handshaked()
+	peers := f.net.Nodes()
 	delete(distant, me)
 	for _, id := range peers {
 		delete(distant, addressOf(id))

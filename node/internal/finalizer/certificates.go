@@ -98,7 +98,7 @@ func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSear
 		return false, err
 	}
 	maps.DeleteFunc(searches, func(g store.Gap, _ *gapSearch) bool { return !slices.Contains(gaps, g) })
-	peers := f.net.Handshaked()
+	peers := f.net.Nodes()
 	for _, g := range gaps {
 		if searches[g] == nil {
 			searches[g] = &gapSearch{}

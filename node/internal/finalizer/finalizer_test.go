@@ -55,7 +55,7 @@ func (*offline) AskFinality(context.Context, peer.ID, finality.Request, func([]b
 
 func (*offline) Outdated() error { return nil }
 
-func (*offline) Handshaked() []peer.ID { return nil }
+func (*offline) Nodes() []peer.ID { return nil }
 
 func must[T any](v T, err error) T {
 	if err != nil {

@@ -125,7 +125,7 @@ func (f *Finalizer) peersToAsk(last *finality.Request) (ids []peer.ID) {
 	if ending.Holds(f.ledger) {
 		return nil
 	}
-	peers, stalled := f.net.Handshaked(), f.stalled(last)
+	peers, stalled := f.net.Nodes(), f.stalled(last)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	validators := f.final.Validators

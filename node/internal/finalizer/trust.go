@@ -103,7 +103,7 @@ func (f *Finalizer) dropStalledSource() {
 	if t.stalled++; tip != t.tip || source == nil {
 		t.tip, t.stalled = tip, 0
 	}
-	if !t.pending.Load() || source == nil || t.stalled < maxTrustStall && slices.Contains(f.net.Handshaked(), *source) {
+	if !t.pending.Load() || source == nil || t.stalled < maxTrustStall && slices.Contains(f.net.Nodes(), *source) {
 		return
 	}
 	t.source.Store(nil)

@@ -18,7 +18,7 @@ const (
 	maxTies = 10
 )
 
-// tiebreak asks an idle miner for one block while a peer has another tip with the same work. Each node keeps the tip that
+// tiebreak asks an idle miner for one block while another node has another tip with the same work. Each node keeps the tip that
 // it has seen first, so only a further block joins the two (protocol §7). Only the miner's goroutine uses it.
 type tiebreak struct {
 	ties int        // since the last record
@@ -32,8 +32,7 @@ func (t *tiebreak) noteRecord() { *t = tiebreak{} }
 // isDue reports whether the miner has to extend its own head now.
 func (t *tiebreak) isDue(own chain.Head, peers []p2p.Peer) bool {
 	isRival := func(p p2p.Peer) bool {
-		isConnected := p.Handshaked && p.DisconnectedAt.IsZero()
-		return isConnected && p.Head.Work == own.Work && p.Head.Tip.Hash != own.Tip.Hash
+		return p.IsConnectedNode() && p.Head.Work == own.Work && p.Head.Tip.Hash != own.Tip.Hash
 	}
 	if !slices.ContainsFunc(peers, isRival) {
 		return false

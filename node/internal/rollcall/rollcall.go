@@ -40,7 +40,7 @@ type Ledger interface {
 
 // Network is what a Caller needs of p2p.Network.
 type Network interface {
-	Handshaked() []peer.ID
+	Nodes() []peer.ID
 	AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error)
 }
 
@@ -121,7 +121,7 @@ func (c *Caller) Check(ctx context.Context) Result {
 	case <-ctx.Done():
 		return heights{}.judge(c.ledger.Final())
 	}
-	peers := slices.Sorted(slices.Values(c.net.Handshaked()))
+	peers := slices.Sorted(slices.Values(c.net.Nodes()))
 	if time.Since(c.ended) > maxAge || !slices.Equal(peers, c.peers) {
 		c.heard, c.peers, c.ended = c.call(ctx, peers), peers, time.Now()
 		if ctx.Err() != nil {

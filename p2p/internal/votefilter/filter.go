@@ -39,8 +39,8 @@ const (
 type Network interface {
 	// Validators returns those of the decision under way.
 	Validators() chain.Validators
-	// Handshaked returns the connected peers of this chain.
-	Handshaked() []peer.ID
+	// Nodes returns the connected nodes of this chain.
+	Nodes() []peer.ID
 	// Peer returns the state of a connected peer, and nil for any other.
 	Peer(id peer.ID) *Peer
 	// Filters reports whether a peer speaks /lp2p/direct/1.
@@ -241,7 +241,7 @@ func (f *Filter) Run(ctx context.Context) {
 		due = f.newestSeq.Load()
 		f.ownList.Store(list)
 		if list != nil {
-			for id, p := range f.filteringPeers(f.net.Handshaked()) {
+			for id, p := range f.filteringPeers(f.net.Nodes()) {
 				f.sendList(ctx, &tasks, id, p, *list)
 			}
 		}
