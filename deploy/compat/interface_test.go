@@ -18,11 +18,7 @@ func TestProgramServesUsersOfReleases(t *testing.T) {
 		t.Errorf("a release would not freeze the JSON of these commands (use them in scenario_test.go): %s", strings.Join(unused, ", "))
 	}
 	needFrozenData(t)
-	frozen := facts{}
-	for line := range strings.Lines(readFile(t, frozenInterface)) {
-		frozen[strings.TrimSpace(line)] = true
-	}
-	release(releases.Newest()).report(t, today.breaks(frozen))
+	release(releases.Newest()).report(t, today.breaks(readFacts(t, frozenInterface)))
 	eachRelease(t, func(t *testing.T, r release) { readFiles(t, r, today.path) })
 }
 

@@ -1,17 +1,17 @@
 // Package compat_test checks that programs written against the newest release keep working, and that
 // what any release has stored opens whole. testdata/interface.txt has the commands, flags, settings, routes,
-// JSON fields and metrics of the newest release. Each release has a directory in testdata, named after its commit:
+// JSON fields and metrics of the newest release, and testdata/promised-names.txt has its promised Go and JavaScript
+// names. Each release has a directory in testdata, named after its commit:
 //
 //	data.zip        files that it wrote, and its answers about them
 //	exceptions.txt  what it cannot have any more, and why; optional
 //
-// `make freeze COMMIT=…` replaces the interface, writes data.zip, which never changes after that, and adds the
+// `make freeze COMMIT=…` replaces these two lists, writes data.zip, which never changes after that, and adds the
 // release to the list in deploy/internal/releases. The file testdata/go.mod keeps these directories out of the
 // module that a user of the library downloads.
 package compat_test
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -47,14 +47,24 @@ func (f facts) without(other facts) []string {
 	return slices.DeleteFunc(f.sorted(), func(fact string) bool { return other[fact] })
 }
 
+// readFacts reads a file with one fact on each line.
+func readFacts(t *testing.T, path string) facts {
+	f := facts{}
+	for line := range strings.Lines(readFile(t, path)) {
+		f[strings.TrimSpace(line)] = true
+	}
+	return f
+}
+
+func writeFacts(t *testing.T, path string, f facts) {
+	check(t, os.WriteFile(path, []byte(strings.Join(f.sorted(), "\n")+"\n"), 0o644))
+}
+
 // release is the abbreviated commit of a release.
 type release string
 
-// frozenAs has the releases that offer and store exactly what an earlier one does, and share its directory.
-var frozenAs = map[release]release{"1eabb04": "4d82a69"}
-
 func (r release) file(name string) string {
-	return filepath.Join("testdata", string(cmp.Or(frozenAs[r], r)), name)
+	return filepath.Join("testdata", string(r), name)
 }
 
 // eachRelease runs a parallel subtest for each release that the tiers ask for.
@@ -139,7 +149,8 @@ func TestFreeze(t *testing.T) {
 	archive := p.pack()
 	check(t, os.MkdirAll(r.file(""), 0o755))
 	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
-	check(t, os.WriteFile(frozenInterface, []byte(strings.Join(p.facts.sorted(), "\n")+"\n"), 0o644))
+	writeFacts(t, frozenInterface, p.facts)
+	freezeNames(t, r)
 	check(t, os.WriteFile(listOfReleases, []byte(readFile(t, listOfReleases)+string(r)+"\n"), 0o644))
 }
 
