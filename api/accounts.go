@@ -147,7 +147,7 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]men
 		return h.recordsFrom(ctx, in, after)
 	}
 	st := h.node.Ledger().Store()
-	found, err := st.TransactionsWithHashAfter(in.Hash, after, in.Limit)
+	found, err := st.TransactionsWithHash(in.Hash, after, in.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("read records of %s: %w", in.Hash, err)
 	}

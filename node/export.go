@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
@@ -20,18 +21,18 @@ func (d *Directory) Export(ctx context.Context, blocks, finality io.Writer, prog
 
 func (d *Directory) export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
 	src := d.ledger.ExportSource()
-	final, err := ledger.ExportFinality(ctx, src, finality, d.Rules().Genesis().Hash)
+	final, err := ledger.ExportFinality(ctx, src, finality, d.Rules().Genesis().Hash, 0, math.MaxUint64)
 	if err != nil {
 		return err
 	}
 	return ledger.ExportBlocks(ctx, src, blocks, 0, max(final.Height, d.ledger.Tip().Tip.Height), progress)
 }
 
-// Import verifies and adds what Export wrote; see ledger.Ledger.ImportWith. No node may run on
+// Import verifies and adds what Export wrote; see ledger.Ledger.Import. No node may run on
 // the directory. If the import adopts a recovery, it ends bans as Recover does.
 func (d *Directory) Import(ctx context.Context, blocks io.Reader, opts ledger.ImportOptions) (ledger.ImportResult, error) {
 	recoveries := len(d.Rules().Recoveries)
-	result, err := d.ledger.ImportWith(ctx, blocks, opts)
+	result, err := d.ledger.Import(ctx, blocks, opts)
 	if len(d.Rules().Recoveries) > recoveries {
 		err = errors.Join(err, d.endAutomaticBans())
 	}

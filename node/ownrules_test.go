@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -102,7 +103,7 @@ func TestOwnRulesApplyToImportsButNotToStoredBlocks(t *testing.T) {
 	if err := errors.Join(n.SubmitBlock(t.Context(), old), n.SubmitBlock(t.Context(), nextBlock(t, n, "good"))); err != nil {
 		t.Error(err)
 	}
-	_, err := empty.Ledger().Import(t.Context(), strings.NewReader(fmt.Sprintf("%s\n%s\n", n.Rules().Genesis().Raw(), old.Raw())), nil)
+	_, err := empty.Ledger().Import(t.Context(), strings.NewReader(fmt.Sprintf("%s\n%s\n", n.Rules().Genesis().Raw(), old.Raw())), ledger.ImportOptions{})
 	requireOwnRule(t, err)
 }
 

@@ -229,19 +229,14 @@ func (n *Network) addFetched(id peer.ID, blocks []*chain.Block) error {
 	return err
 }
 
-// FetchHeaders calls visit for each header of a peer's best chain, from the child of a block of the
-// locator up to another block. If it returns nil, all of them lead to that block.
-func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error {
-	return n.walkHeaders(ctx, id, locator, to, n.rules.DecodeHeader, visit)
-}
-
-// FetchHashes is like FetchHeaders, but passes on only each block's height and hash, and the hash of its parent. That is
-// much faster on a chain with validators, because hashes do not cover signatures, so it need not check those.
+// FetchHashes calls visit with the height, the hash and the parent of each block of a peer's best chain, from the child
+// of a block of the locator up to another block. If it returns nil, all of them lead to that block. It checks no
+// signatures, because hashes do not cover them, which makes it much faster on a chain with validators.
 func (n *Network) FetchHashes(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(block chain.Cursor, parent chain.Hash)) error {
 	return n.walkHeaders(ctx, id, locator, to, n.unsigned.DecodeHeader, func(h *chain.Header) { visit(h.Cursor(), h.PrevHash) })
 }
 
-// walkHeaders is FetchHeaders with another decoder, which has to check each header's hash.
+// walkHeaders calls visit for each header of the blocks that FetchHashes describes. decode has to check each header's hash.
 func (n *Network) walkHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, decode func([]byte) (chain.Header, error), visit func(*chain.Header)) error {
 	var last chain.Cursor
 	for last.Height < to.Height {

@@ -137,7 +137,7 @@ func (l forgingLedger) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byt
 	return lines, err
 }
 
-func TestFetchHeadersPassesNoWrongSignatureOn(t *testing.T) {
+func TestWrongSignatureStopsOnlyAWalkThatChecksSignatures(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		seed, params := make([]byte, 32), testRules(t, "one").Params
 		me := testRules(t, "one").Sign(chain.Transaction{}, seed).From
@@ -162,7 +162,7 @@ func TestFetchHeadersPassesNoWrongSignatureOn(t *testing.T) {
 		if err != nil || len(blocks) != 1 || blocks[0] != h.Cursor() {
 			t.Errorf("want the hash, which does not depend on the signature, got %v: %v", blocks, err)
 		}
-		err = a.FetchHeaders(t.Context(), b.host.ID(), locator, h.Cursor(), func(*chain.Header) { t.Error("a header with a wrong signature is visited") })
+		err = a.walkHeaders(t.Context(), b.host.ID(), locator, h.Cursor(), rules.DecodeHeader, func(*chain.Header) { t.Error("a header with a wrong signature is visited") })
 		if !errors.Is(err, chain.ErrInvalid) {
 			t.Errorf("want an invalid header, got %v", err)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -37,16 +36,12 @@ type ExportSource interface {
 	Decisions(ctx context.Context, from uint64, limit int) ([]chain.Handover, error)
 }
 
-// ExportFinality writes all decisions that src keeps, and returns the last final block. Call it
-// before ExportBlocks, and export at least up to that block.
-func ExportFinality(ctx context.Context, src ExportSource, out io.Writer, genesis chain.Hash) (final chain.Cursor, err error) {
-	return ExportFinalityOfRange(ctx, src, out, genesis, 0, math.MaxUint64)
-}
-
-// ExportFinalityOfRange is like ExportFinality, but writes only what the blocks of a range of heights need: the
-// changes of the validators before them, the decisions about them, and the first decision about a later block.
-// That one tells an import that the range is not the end of the chain. It returns the block of the last decision.
-func ExportFinalityOfRange(ctx context.Context, src ExportSource, out io.Writer, genesis chain.Hash, from, to uint64) (final chain.Cursor, err error) {
+// ExportFinality writes the decisions that the blocks of a range of heights need: the changes of the validators
+// before them, the decisions about them, and the first decision about a later block. That one tells an import that
+// the range is not the end of the chain. It returns the block of the last decision.
+//
+// To export the whole chain, pass 0 and math.MaxUint64. Then call ExportBlocks, and export at least up to that block.
+func ExportFinality(ctx context.Context, src ExportSource, out io.Writer, genesis chain.Hash, from, to uint64) (final chain.Cursor, err error) {
 	if err := writeLine(out, finalityHeader{finalityVersion, genesis}); err != nil {
 		return final, err
 	}

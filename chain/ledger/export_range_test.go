@@ -36,7 +36,7 @@ func TestExportsOfRangesHaveOnlyTheirCertificatesAndAddUp(t *testing.T) {
 		decisions         int
 	}{{0, 4, 5, 3 + 1}, {5, 8, 9, 1 + 4 + 1}, {9, 12, 0, 1 + 4}} { // no receipt needs the first; the others come with the handover and the next one
 		var blocks, finality strings.Builder
-		_, err := ledger.ExportFinalityOfRange(t.Context(), src, &finality, w.rules.Genesis().Hash, part.from, part.to)
+		_, err := ledger.ExportFinality(t.Context(), src, &finality, w.rules.Genesis().Hash, part.from, part.to)
 		if err := errors.Join(err, ledger.ExportBlocks(t.Context(), src, &blocks, part.from, part.to, nil)); err != nil {
 			t.Fatal(err)
 		}

@@ -31,38 +31,31 @@ type Imported struct {
 	Known uint64 // blocks that were
 }
 
-// Import adds blocks from r, each as JSON that begins on a line of its own, parents
-// first. It checks every rule. It skips stored blocks quickly, so that an import that was
-// interrupted continues where it stopped. It calls progress, if not nil, after each batch.
-//
-// The error names the line. The blocks before it stay. While writes are paused, Import
-// waits.
-func (l *Ledger) Import(ctx context.Context, r io.Reader, progress func(Imported)) (Imported, error) {
-	result, err := l.ImportWith(ctx, r, ImportOptions{Progress: progress})
-	return result.Imported, err
-}
-
-// ImportOptions are the options of ImportWith. Each may be nil.
+// ImportOptions are the options of Import. Each may be nil.
 type ImportOptions struct {
 	Finality   io.Reader      // what ExportFinality wrote
 	Recoveries []chain.Hash   // that the operator trusts, besides those that were adopted before
 	Progress   func(Imported) // called after each batch
 }
 
-// ImportResult is what ImportWith has done.
+// ImportResult is what Import has done.
 type ImportResult struct {
 	Imported
 	MissingFinal chain.Cursor // the first final block that was not among the blocks, or zero
 }
 
-// ImportWith is Import with the finality of an export. It verifies each decision, and applies it
-// when its block is stored. It stops at a recovery that is not trusted, with ErrUntrustedRecovery.
+// Import adds blocks from r, each as JSON that begins on a line of its own, parents first. It checks every rule.
+// It skips stored blocks quickly, so that an import that was interrupted continues where it stopped. The error
+// names the line, and the blocks before it stay. While writes are paused, Import waits.
+//
+// With the finality of an export, it verifies each decision, and applies it when its block is stored.
+// It stops at a recovery that is not trusted, with ErrUntrustedRecovery.
 // Nobody else may use the ledger while it adopts a recovery.
 //
 // If the validators have ended the ledger and no recovery follows, it stops at the last block without an error.
 //
 // If a chain with validators had no decision before, the store becomes a copy (store.Finality.IsCopy).
-func (l *Ledger) ImportWith(ctx context.Context, r io.Reader, opts ImportOptions) (sum ImportResult, err error) {
+func (l *Ledger) Import(ctx context.Context, r io.Reader, opts ImportOptions) (sum ImportResult, err error) {
 	d := importer{ledger: l}
 	if d.decisions, err = newDecisionReader(l, opts); err != nil {
 		return sum, err

@@ -3,6 +3,7 @@ package ledger_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func (w *world) export() export {
 	w.t.Helper()
 	var blocks, finality strings.Builder
 	ctx, src := w.t.Context(), w.ledger.ExportSource()
-	_, err := ledger.ExportFinality(ctx, src, &finality, w.rules.Genesis().Hash)
+	_, err := ledger.ExportFinality(ctx, src, &finality, w.rules.Genesis().Hash, 0, math.MaxUint64)
 	if err := errors.Join(err, ledger.ExportBlocks(ctx, src, &blocks, 0, w.ledger.Tip().Tip.Height, nil)); err != nil {
 		w.t.Fatal(err)
 	}
@@ -36,7 +37,7 @@ func (w *world) export() export {
 }
 
 func (w *world) importAll(e export) (ledger.ImportResult, error) {
-	return w.ledger.ImportWith(w.t.Context(), strings.NewReader(e.blocks), ledger.ImportOptions{Finality: strings.NewReader(e.finality), Recoveries: e.recoveries})
+	return w.ledger.Import(w.t.Context(), strings.NewReader(e.blocks), ledger.ImportOptions{Finality: strings.NewReader(e.finality), Recoveries: e.recoveries})
 }
 
 // requireImport imports e, and requires the tip and the decisions of the original.

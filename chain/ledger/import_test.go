@@ -26,7 +26,7 @@ func (w *world) lines(names ...string) string {
 }
 
 func (w *world) importText(text string) (added, known uint64, err error) {
-	got, err := w.ledger.Import(w.t.Context(), strings.NewReader(text), nil)
+	got, err := w.ledger.Import(w.t.Context(), strings.NewReader(text), ledger.ImportOptions{})
 	return got.Added, got.Known, err
 }
 
@@ -104,7 +104,9 @@ func TestImportAddsManyBlocksInWindows(t *testing.T) {
 	}
 	w.now = w.now.Add(time.Hour)
 	var progress []uint64
-	got, err := w.ledger.Import(t.Context(), strings.NewReader(w.lines(names...)), func(i ledger.Imported) { progress = append(progress, i.Added) })
+	got, err := w.ledger.Import(t.Context(), strings.NewReader(w.lines(names...)), ledger.ImportOptions{
+		Progress: func(i ledger.Imported) { progress = append(progress, i.Added) },
+	})
 	if err != nil || got.Added != 1200 || w.ledger.Tip().Tip.Height != 1200 || fmt.Sprint(progress) != "[512 1024 1200]" {
 		t.Fatalf("%+v, %v, progress %d", got, err, progress)
 	}
@@ -136,7 +138,7 @@ func TestImportWaitsWhileWritesArePaused(t *testing.T) {
 	w.ledger.PauseWrites("the disk is full")
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		_, err := w.ledger.Import(ctx, strings.NewReader(w.lines("c")), nil)
+		_, err := w.ledger.Import(ctx, strings.NewReader(w.lines("c")), ledger.ImportOptions{})
 		done <- err
 	}()
 	cancel()
@@ -155,7 +157,7 @@ func FuzzImport(f *testing.F) {
 	f.Add(" ")
 	f.Add("\xff\xfe\r\x00\n\x00")
 	f.Fuzz(func(t *testing.T, text string) {
-		got, err := w.ledger.Import(t.Context(), strings.NewReader(text), nil)
+		got, err := w.ledger.Import(t.Context(), strings.NewReader(text), ledger.ImportOptions{})
 		decoded, notText := input.Text([]byte(text))
 		blank := notText == nil && input.Trim(string(decoded)) == ""
 		if lines := uint64(strings.Count(text, "\n") + 1); got.Added+got.Known > lines || err == nil && got.Added+got.Known == 0 && !blank {
@@ -174,7 +176,7 @@ func TestImportReportsAConflictThatItsLastBlockReveals(t *testing.T) {
 	if err := w.finalize(1, "a", w.rules.Params.Validators, wrong); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.ledger.Import(t.Context(), bytes.NewReader(w.blocks["a"].Raw()), nil); !errors.Is(err, ledger.ErrConflict) {
+	if _, err := w.ledger.Import(t.Context(), bytes.NewReader(w.blocks["a"].Raw()), ledger.ImportOptions{}); !errors.Is(err, ledger.ErrConflict) {
 		t.Errorf("got %v, want a conflict", err)
 	}
 }

@@ -212,12 +212,6 @@ func (s *Store) History(a chain.Address, before *TxPos, limit int) ([]Location, 
 	})
 }
 
-// TransactionsWithHash returns the transactions of the best chain that record a
-// hash, as chain.DataHashes finds it: the earliest first, at most limit of them.
-func (s *Store) TransactionsWithHash(h chain.Hash, limit int) ([]Location, error) {
-	return s.TransactionsWithHashAfter(h, nil, limit)
-}
-
 // HistoryNode returns a complete node of the best chain's history tree
 // (protocol §4). Level 0 has the leaves, the tip's included. ErrNotFound for a node
 // that is not complete.

@@ -71,14 +71,14 @@ func TestHistoryAndRecordsFollowTheBestChain(t *testing.T) {
 		}
 		tx := tip.Transactions[1]
 		for _, h := range chain.DataHashes(tx.Data) {
-			got, err := s.TransactionsWithHash(h, 10)
+			got, err := s.TransactionsWithHash(h, nil, 10)
 			if want := []Location{{tip.Height, 1, tip.Hash}}; err != nil || !slices.Equal(got, want) {
 				t.Fatalf("record %s: %v, %v; want %v", h, got, err, want)
 			}
 		}
 		if depth > 0 {
 			for _, h := range chain.DataHashes(left.Transactions[0].Data) {
-				if got, err := s.TransactionsWithHash(h, 10); err != nil || len(got) > 0 {
+				if got, err := s.TransactionsWithHash(h, nil, 10); err != nil || len(got) > 0 {
 					t.Fatalf("record of a reverted block: %v, %v", got, err)
 				}
 			}

@@ -69,8 +69,9 @@ func (s *Store) Records(q RecordQuery) (page RecordPage, err error) {
 	return page, err
 }
 
-// TransactionsWithHashAfter is like TransactionsWithHash, but begins after a position if there is one.
-func (s *Store) TransactionsWithHashAfter(h chain.Hash, from *TxPos, limit int) ([]Location, error) {
+// TransactionsWithHash returns the transactions of the best chain that record a hash, as chain.DataHashes finds it:
+// the earliest first, and at most limit of them. It begins after the position from, unless that is nil.
+func (s *Store) TransactionsWithHash(h chain.Hash, from *TxPos, limit int) ([]Location, error) {
 	return read(s, func(v view) ([]Location, error) {
 		low, high := txPosRange(dataHashRow, h[:], from, false)
 		return v.locations(low, high, limit, false)

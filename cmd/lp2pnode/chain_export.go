@@ -97,7 +97,7 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	if len(params.Validators) > 0 || e.finality != "" {
 		second, err = e.writeFinality(path, func(out io.Writer) (err error) {
 			from, to := e.finalityRange()
-			final, err = ledger.ExportFinalityOfRange(ctx, src, out, genesisHash(*params), from, to)
+			final, err = ledger.ExportFinality(ctx, src, out, genesisHash(*params), from, to)
 			return err
 		})
 	}

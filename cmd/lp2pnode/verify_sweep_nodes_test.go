@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -40,7 +41,7 @@ func (v *verifyTrial) serveCopy(t *testing.T, final bool) string {
 	cfg := nodetest.Config()
 	cfg.Params, cfg.FS = v.rules.Params, vfs.NewMem()
 	n := nodetest.Open(t, cfg)
-	_, err = n.Ledger().Import(t.Context(), &blocks, nil)
+	_, err = n.Ledger().Import(t.Context(), &blocks, ledger.ImportOptions{})
 	if err == nil && final {
 		err = n.Ledger().Finality().Finalize(last)
 	}

@@ -46,7 +46,7 @@ func serveVectors(t *testing.T, file string) (chains []*verdictChain) {
 		cfg := nodetest.Config()
 		cfg.Params, cfg.FS = c.Genesis, vfs.NewMem()
 		n := nodetest.Open(t, cfg)
-		_, err := n.Ledger().Import(t.Context(), strings.NewReader(strings.Join(c.Blocks, "\n")+"\n"), func(ledger.Imported) {})
+		_, err := n.Ledger().Import(t.Context(), strings.NewReader(strings.Join(c.Blocks, "\n")+"\n"), ledger.ImportOptions{})
 		if err == nil && c.Final != nil {
 			err = n.Ledger().Finality().Finalize(c.Final...)
 		}
