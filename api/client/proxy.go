@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
-	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 const (
@@ -92,9 +90,6 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == status && nodeUses(status, path) {
 		if pause > 0 {
 			p.RetryAfter = int(pause / time.Second)
-		}
-		if status == http.StatusUnauthorized && resp.Request != nil { // earlier releases say only that the token is wrong
-			p.Detail = cmp.Or(token.Mistake(token.Of(resp.Request)), p.Detail)
 		}
 		return p
 	}

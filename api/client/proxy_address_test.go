@@ -36,13 +36,3 @@ func TestPlainRequestToATLSPortGetsItsAddress(t *testing.T) {
 		t.Errorf("want %q, got %v", want, err)
 	}
 }
-
-func TestTokenInQuotesIsNamedAlsoIfTheNodeDoesNot(t *testing.T) {
-	for secret, want := range map[string]string{`"ABC"`: "in quotes", "Bearer ABC": "the word Bearer", "ABC": "wrong or revoked"} {
-		c := responds(t, http.StatusUnauthorized, "application/problem+json", `{"status":401,"code":"token_invalid","detail":"wrong or revoked"}`)
-		c.Token = secret
-		if _, err := c.Status(t.Context()); CodeOf(err) != CodeTokenInvalid || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: want %q, got %v", secret, want, err)
-		}
-	}
-}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -199,12 +198,13 @@ func (c *Client) Receipt(ctx context.Context, id chain.Hash) (*chain.Receipt, er
 // The block must be on the best chain, after that of the transaction.
 func (c *Client) ReceiptAt(ctx context.Context, id chain.Hash, block string) (*chain.Receipt, error) {
 	r, err := c.receipt(ctx, id, url.Values{"at": {block}})
-	rejected := refusal(err) != nil && strings.Contains(err.Error(), "unknown query parameter")
-	ignored := err == nil && block != r.Tip.Hash.String() && block != strconv.FormatUint(r.Tip.Height, 10)
-	if rejected || ignored {
-		return nil, fmt.Errorf("the node at %s cannot make a receipt that leads to block %s: upgrade it, or ask another node", c.Redacted(), block)
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	if block != r.Tip.Hash.String() && block != strconv.FormatUint(r.Tip.Height, 10) {
+		return nil, fmt.Errorf("the node at %s has sent a receipt that leads to block %d instead of %s: ask another node", c.Redacted(), r.Tip.Height, block)
+	}
+	return r, nil
 }
 
 // ReceiptCheck is the response of POST /v1/receipts/verify for a receipt that is consistent.

@@ -103,7 +103,7 @@ func (s *service) run(ctx context.Context, address *apiAddress) error {
 		}
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
-	s.reportReload(nil) // The unit waits for a result only if the file exists, because earlier releases write none.
+	s.reportReload(nil) // An installed copy of the unit may wait for a result only if the file exists.
 	g.Go(func() error { return s.reloadOnRequest(ctx) })
 	select {
 	case <-ctx.Done():

@@ -142,8 +142,8 @@ func TestWithdrawalFindsWhatBelongsToAVote(t *testing.T) {
 	type ids = []chain.Address
 	g := ledger()
 	votes := ballot.Votes{Organisation: chain.OrganisationBallot{Organisation: "south"}, Validator: chain.Ballot{Validator: "C"}}
-	g.Organisations.Proposals = []client.OrganisationProposal{{Voter: "A", Organisation: "south"}, {Voter: "B", Organisation: ballot.PlaceholderName("B")}}
-	g.Validators.Proposals = []client.Proposal{{Voter: "A", Ballot: votes.Validator}, {Voter: "B", Ballot: ballot.ValidatorPlaceholder("B")}}
+	g.Organisations.Proposals = []client.OrganisationProposal{{Voter: "A", Organisation: "south"}}
+	g.Validators.Proposals = []client.Proposal{{Voter: "A", Ballot: votes.Validator}}
 	g.Members.Nodes[2].Leaving, g.Members.Nodes[3].Leaving = true, true
 	all := g.IntentOf("A")
 	if want := (Intent{votes, ids{"C", "D"}}); !reflect.DeepEqual(all, want) || g.IntentOf("B").Votes != (ballot.Votes{}) {

@@ -42,16 +42,10 @@ func Read(ctx context.Context, node *client.Client, params chain.Params) (g Grou
 // nodes returns the members and the validators.
 func (g Group) nodes() []client.MemberNode {
 	all := slices.Clone(g.Members.Nodes)
-	add := func(n client.MemberNode) {
-		if !slices.ContainsFunc(all, func(known client.MemberNode) bool { return known.ID == n.ID }) {
-			all = append(all, n)
+	for _, v := range g.Validators.Validators { // An open network describes no nodes.
+		if !slices.ContainsFunc(all, func(known client.MemberNode) bool { return known.ID == v.Address }) {
+			all = append(all, client.MemberNode{ID: v.Address, Name: v.Name})
 		}
-	}
-	for _, v := range g.Validators.Validators { // an open network describes no nodes
-		add(client.MemberNode{ID: v.Address, Name: v.Name})
-	}
-	for _, id := range g.Members.Members { // nor does an earlier release
-		add(client.MemberNode{ID: id})
 	}
 	return all
 }

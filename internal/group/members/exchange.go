@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// Protocol is the protocol with which members exchange their lists.
+	// Protocol exchanges the lists of two nodes. A node that is not admitted asks for the list with it.
 	Protocol = "/lp2p/members/1"
-	// StateProtocol is Protocol with the State after each list.
+	// StateProtocol is Protocol with the State after each list. Members use it among themselves.
 	StateProtocol = "/lp2p/members/2"
 
 	retry = 10 * time.Second // after a failed exchange
@@ -90,14 +90,14 @@ func (l *List) Serve(st network.Stream) {
 }
 
 // exchange sends a message to a connected peer, and returns the answer.
-func exchange(ctx context.Context, h host.Host, id peer.ID, m message, protocols ...protocol.ID) (message, error) {
-	st, err := peerstream.Open(ctx, h, id, protocols...)
+func exchange(ctx context.Context, h host.Host, id peer.ID, m message, proto protocol.ID) (message, error) {
+	st, err := peerstream.Open(ctx, h, id, proto)
 	if err != nil {
 		return message{}, err
 	}
 	var answer message
-	err = peerstream.Ask(ctx, st, m.encode(st.Protocol()), maxMessageBytes, func(from io.Reader) (err error) {
-		answer, err = readMessage(from, st.Protocol())
+	err = peerstream.Ask(ctx, st, m.encode(proto), maxMessageBytes, func(from io.Reader) (err error) {
+		answer, err = readMessage(from, proto)
 		return err
 	})
 	if err != nil {
@@ -198,7 +198,7 @@ func (l *List) watch() (*Document, <-chan struct{}) {
 // send sends what this node knows to a peer, and adopts what is new in the answer.
 func (l *List) send(ctx context.Context, h host.Host, id peer.ID) error {
 	own := l.message()
-	m, err := exchange(ctx, h, id, own, StateProtocol, Protocol)
+	m, err := exchange(ctx, h, id, own, StateProtocol)
 	if err != nil {
 		return err
 	}
