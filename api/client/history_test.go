@@ -3,6 +3,7 @@ package client_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,32 +47,55 @@ func runTwins(t *testing.T) (urls [2]string) {
 	return urls
 }
 
-// asEarlierRelease hides the view of each response, and refuses the filter of the decisions.
-var asEarlierRelease = transportFunc(func(r *http.Request) (*http.Response, error) {
-	if r.URL.Query().Has("handovers") {
-		r.URL.RawQuery += "&unknown=1"
-	}
-	resp, err := http.DefaultTransport.RoundTrip(r)
-	if err == nil {
-		resp.Header.Del("Lp2p-Height")
-	}
-	return resp, err
-})
-
 func TestTieOfConflictingFinalBlocksStopsAClient(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	urls := runTwins(t)
-	for name, transport := range map[string]http.RoundTripper{"current": http.DefaultTransport, "earlier": asEarlierRelease} {
-		c := client.New(urls[0] + "," + urls[1])
-		c.HTTP.Transport = transport
-		var err error
-		nodetest.Await(t, "a disagreement", func() bool {
-			_, err = c.Status(t.Context())
-			return client.CodeOf(err) == client.CodeDisagreement
-		})
-		if client.MayPass(err) || !strings.Contains(err.Error(), urls[0]) || !strings.Contains(err.Error(), urls[1]) {
-			t.Errorf("%s release: want an error that names both sides, got %v", name, err)
+	c := client.New(urls[0] + "," + urls[1])
+	var err error
+	nodetest.Await(t, "a disagreement", func() bool {
+		_, err = c.Status(t.Context())
+		return client.CodeOf(err) == client.CodeDisagreement
+	})
+	if client.MayPass(err) || !strings.Contains(err.Error(), urls[0]) || !strings.Contains(err.Error(), urls[1]) {
+		t.Errorf("want an error that names both sides, got %v", err)
+	}
+}
+
+// hidingView drops the view from the responses of some nodes, as a faulty proxy does.
+func hidingView(urls ...string) http.RoundTripper {
+	return transportFunc(func(r *http.Request) (*http.Response, error) {
+		resp, err := http.DefaultTransport.RoundTrip(r)
+		if err == nil && slices.Contains(urls, "http://"+r.URL.Host) {
+			resp.Header.Del("Lp2p-Height")
 		}
+		return resp, err
+	})
+}
+
+func TestListUsesNoNodeWithValidatorsThatHidesItsView(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	urls := runTwins(t)
+	c := client.New(urls[0] + "," + urls[1])
+	c.HTTP.Transport = hidingView(urls[0])
+	c.TrustRecoveries()
+	if _, err := c.Status(t.Context()); err != nil || c.URL() != urls[1] {
+		t.Errorf("want the node with a view, got %s and %v", c.URL(), err)
+	}
+	c = client.New(urls[0] + "," + urls[1])
+	c.HTTP.Transport = hidingView(urls[:]...)
+	if _, err := c.Status(t.Context()); err == nil || client.MayPass(err) || !strings.Contains(err.Error(), "begin with Lp2p-") {
+		t.Errorf("want a lasting error that names the headers, got %v", err)
+	}
+}
+
+func TestListUsesANodeOfAMinedChainWithoutAView(t *testing.T) {
+	server := httptest.NewServer(api.New(newTestNode(t).Node, api.Config{}))
+	t.Cleanup(server.Close)
+	urls := []string{server.URL, byLocalhost(server.URL)}
+	c := client.New(strings.Join(urls, ","))
+	c.HTTP.Transport = hidingView(urls...)
+	if _, err := c.Status(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -8,20 +8,19 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
-// sideOf reads nodes that are separated by spaces. Each letter of a node is a recovery, - stands for none, and ! says
-// that the user has named the node's recoveries.
+// sideOf reads nodes that are separated by spaces. Each letter of a node is a recovery, and - stands for none.
 func sideOf(text string) (side []answer) {
 	for node := range strings.FieldsSeq(text) {
 		var hashes []chain.Hash
-		for _, letter := range []byte(strings.Trim(node, "-!")) {
+		for _, letter := range []byte(strings.Trim(node, "-")) {
 			hashes = append(hashes, chain.Hash{letter})
 		}
-		side = append(side, answer{report: Report{Recoveries: chainview.JoinRecoveries(hashes), IsNamed: strings.HasSuffix(node, "!")}})
+		side = append(side, answer{report: Report{Recoveries: chainview.JoinRecoveries(hashes)}})
 	}
 	return side
 }
 
-func TestRecoveryCountsIfItIsNamedOrMostNodesHaveIt(t *testing.T) {
+func TestRecoveryCountsIfMostNodesHaveIt(t *testing.T) {
 	for _, test := range []struct {
 		name, side, opponents string
 		want                  bool
@@ -42,11 +41,6 @@ func TestRecoveryCountsIfItIsNamedOrMostNodesHaveIt(t *testing.T) {
 		{"a tie of blocks", "- -", "- -", true},
 		{"a recovery that does not count ends no tie", "-", "- a", true},
 		{"nor does it make one", "- -", "- a", false},
-		{"older nodes do not outvote a named recovery", "a!", "- - -", false},
-		{"nor the word that there was none", "-!", "- - -", false},
-		{"they lose against it", "- - -", "a!", true},
-		{"but not beside a node that shows it too", "- a!", "a!", false},
-		{"they vote between nodes that show it", "a!", "a! -", true},
 	} {
 		if got := isOutvoted(sideOf(test.side), sideOf(test.opponents)); got != test.want {
 			t.Errorf("%s: want %t for %q against %q, got %t", test.name, test.want, test.side, test.opponents, got)
