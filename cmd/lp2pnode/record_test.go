@@ -67,28 +67,21 @@ func TestRecordSendsOnlyWhatItLists(t *testing.T) {
 	}
 }
 
-// TestReceiptLeadsToTheChosenBlockOrFails asks a node that has only one receipt, and that answers
-// for block 7777 as the nodes of earlier releases do.
+// TestReceiptLeadsToTheChosenBlockOrFails asks a node that has only one receipt, and sends it for every block.
 func TestReceiptLeadsToTheChosenBlockOrFails(t *testing.T) {
 	raw := vectorReceipts(t)[0]
 	var r chain.Receipt
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if at := req.URL.Query().Get("at"); at == "7777" || at == "" {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			fmt.Fprint(w, `{"status":422,"detail":"query.at: unknown query parameter"}`)
-			return
-		}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(raw)
 	}))
 	defer server.Close()
 	for at, want := range map[string]string{
 		fmt.Sprint(r.Tip.Height): string(raw), strings.ToUpper(r.Tip.Hash.String()): string(raw),
-		r.Header.Hash.String(): "upgrade it", "7777": "upgrade it", "": "--at: want", "monday": "--at: want",
+		r.Header.Hash.String(): "ask another node", "7777": "instead of 7777", "": "--at: want", "monday": "--at: want",
 	} {
 		code, out, err := execute(t, nil, "receipt", chain.NewTransaction(r.Transaction).ID().String(), "--at", at, "--api", server.URL)
 		if !strings.Contains(out+err, want) || (code == exitSuccess) != (want == string(raw)) {
