@@ -198,6 +198,9 @@ type row struct {
 	needs     string  // what some machines lack; without it there may be no result
 }
 
+// maxOfRelease is the goal for processor time against that of the last release: no more, apart from a tenth for noise.
+const maxOfRelease = 1.1
+
 // suite is the benchmarks of a package.
 type suite struct {
 	dir   string

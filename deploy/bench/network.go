@@ -23,7 +23,7 @@ func network() []suite {
 			{what: "at half of the highest load, one in a request: final within a second, %", run: half, result: "within-1s-%", min: 99},
 		}},
 		{"./deploy/system", cost, "3x", []row{
-			{what: "processor time per record and node, one in a request, against the release 792ac13, µs", run: cost, result: "cpu-µs", reference: "release-cpu-µs", ratio: "cpu-of-release", max: 0.82, needs: "the history of the repository"},
+			{what: "processor time per record and node, one in a request, against the last release, µs", run: cost, result: "cpu-µs", reference: "release-cpu-µs", ratio: "cpu-of-release", max: maxOfRelease, needs: "the history of the repository"},
 		}},
 		{"./deploy/system", large, "3x", []row{
 			{what: "final records per second with 3,000,000 in the store, against 300,000", run: large, result: "per-s", reference: "small-per-s", ratio: "of-small", min: 0.9},

@@ -24,7 +24,7 @@ func smallMachines() []suite {
 			{what: "the same for a lone transfer", run: relay + "/lone", result: "B-per-peer", noGoal: true, needs: "Linux, and ss"},
 		}},
 		{"./deploy/system", backup, "3x", []row{
-			{what: "full backup of 300,000 records: processor time, against 0899b08, s", run: backup, result: "cpu-s", reference: "release-cpu-s", ratio: "of-release", max: 0.45, needs: "Linux, and a clone with the full history"},
+			{what: "full backup of 300,000 records: processor time, against the last release, s", run: backup, result: "cpu-s", reference: "release-cpu-s", ratio: "of-release", max: maxOfRelease, needs: "Linux, and a clone with the full history"},
 		}},
 	}
 }

@@ -62,10 +62,10 @@ func BenchmarkQuickCopy(b *testing.B) {
 	b.ReportMetric(middle(2)/middle(0), "restore-of-cp")
 }
 
-// BenchmarkFullBackup compares the processor time of a backup with that of the last release that looks up each row. The
+// BenchmarkFullBackup compares the processor time of a backup with that of the last release. The
 // store is far larger than the cache.
 func BenchmarkFullBackup(b *testing.B) {
-	release := programOfRelease(b, "0899b08")
+	release := programOfLastRelease(b)
 	c := newConsortium(b, 0)
 	history := c.withHistory(b, b.TempDir(), pastLoad{pairs: 6000, records: 50, every: time.Second})
 	measure := func(program string) float64 {

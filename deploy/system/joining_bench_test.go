@@ -8,11 +8,11 @@ import (
 )
 
 // BenchmarkLoneRecords compares the processor time for joining and verifying a ledger of four validators, in which each
-// record has a pair of blocks and a certificate of its own, with that of the last release that checks signatures
-// one by one. The new node has a trusted block, as after an invitation, and is done when it has all certificates.
+// record has a pair of blocks and a certificate of its own, with that of the last release.
+// The new node has a trusted block, as after an invitation, and is done when it has all certificates.
 func BenchmarkLoneRecords(b *testing.B) {
 	const pairs = 10_000
-	release := programOfRelease(b, "c6288a6")
+	release := programOfLastRelease(b)
 	c := newConsortium(b, 0)
 	history := c.withHistory(b, b.TempDir(), pastLoad{pairs: pairs, records: 1, every: time.Second})
 	compare := func(b *testing.B, measure func(program string) time.Duration) {

@@ -74,11 +74,10 @@ func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 	return all.median("per-s")
 }
 
-// BenchmarkTransactionCost gives the load of BenchmarkNetwork/single to this program and by turns to a release,
+// BenchmarkTransactionCost gives the load of BenchmarkNetwork/single to this program and by turns to the last release,
 // and compares their processor time for each record and node. A run is half as long.
 func BenchmarkTransactionCost(b *testing.B) {
-	const release = "792ac13"
-	released := programOfRelease(b, release)
+	released := programOfLastRelease(b)
 	l := singles(runLength(b) / 2)
 	c := newConsortium(b, l.duration).underRules2()
 	programs := [2]*consortium{c, c.runningProgram(released)}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 )
 
 // This file builds the variants of the program that benchmarks compare it with.
@@ -49,11 +51,11 @@ func programWithoutBurst(b *testing.B) string {
 	return editedProgram(b, "chain/ledger/internal/pairs/allowance.go", `\bburst += \d+`, "burst = 1")
 }
 
-// programOfRelease builds a release from the history of this clone, with the settings of program.
-func programOfRelease(b *testing.B, commit string) string {
+// programOfLastRelease builds the newest release from the history of this clone, with the settings of program.
+func programOfLastRelease(b *testing.B) string {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "lp2pnode")
-	build := exec.Command("../compat/build.sh", commit, path)
+	build := exec.Command("../compat/build.sh", releases.Newest(), path)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath")
 	out, err := build.CombinedOutput()
 	if exitCode(err) == 3 { // The clone lacks the commit.
