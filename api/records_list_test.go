@@ -40,7 +40,7 @@ func TestListIsFilteredBySenderTimeAndPrefix(t *testing.T) {
 		"ab":   {Prefix: "pl"},
 		"bc":   {Since: times[1], Until: times[2]},
 		"d":    {Prefix: "REP", Organisation: "south", Since: times[0]},
-		"":     {}, // the records of the hash 0, as in earlier releases
+		"":     {}, // the records of the hash 0
 	} {
 		var got strings.Builder
 		q.Limit = 1
@@ -71,5 +71,4 @@ func TestMistakenLookupDoesNotBecomeTheList(t *testing.T) {
 		resp, body := call(t, http.MethodGet, base+"/v1/records?"+query)
 		wantProblem(t, resp, body, http.StatusUnprocessableEntity, words)
 	}
-
 }

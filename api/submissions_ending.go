@@ -12,7 +12,7 @@ import (
 const lastBlockWait = 3 * time.Second
 
 // awaitLastBlock delays a submission between the deciding vote and the end of a ledger, when no block would take it any
-// more. Clients of earlier releases take the refusal of a first submission as final, but they wait for ever for a
+// more. A plain HTTP program takes the refusal of a submission as final, but may wait for ever for a
 // record that a node has accepted once. The vote may still be reverted, so it is too early to refuse.
 func awaitLastBlock(ctx context.Context, l *ledger.Ledger) {
 	if l.Rules().Params.Validators == nil {

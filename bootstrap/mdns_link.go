@@ -97,7 +97,7 @@ func (s *linkSet) update(lan lanState) error {
 	return nil
 }
 
-// open gives each link a new name, because go-libp2p and earlier releases notice new addresses only then.
+// open gives each link a new name, because the mDNS of go-libp2p notices new addresses only then.
 func (s *linkSet) open(on lanInterface, addrs []ma.Multiaddr) (*link, error) {
 	sockets, err := listenMulticast(on)
 	if err != nil {

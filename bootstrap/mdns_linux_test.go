@@ -121,8 +121,8 @@ func TestMDNSFindsOnlyPeersOfSameChain(t *testing.T) {
 	}
 }
 
-// TestMDNSWorksWithTheLibraryOfEarlierReleases checks both directions. libp2p uses that library too.
-func TestMDNSWorksWithTheLibraryOfEarlierReleases(t *testing.T) {
+// TestMDNSWorksWithTheLibraryOfLibp2p checks both directions.
+func TestMDNSWorksWithTheLibraryOfLibp2p(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return
 	}

@@ -79,7 +79,7 @@ func reasonOfRefused(raw []byte, err error) reputation.Reason {
 
 // AskCertificates asks a peer for certificates of past decisions, and does not verify them. With an
 // error, it returns those that have arrived. Only a malformed answer counts against the peer,
-// because earlier releases refuse the request.
+// because a peer may refuse the request.
 func (n *Network) AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) (certificates []*chain.Certificate, err error) {
 	if err := n.reputation.Limits(id).Asked.Wait(ctx); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 
 // GossipSub chooses its mesh without regard to who votes, so the path between two validators may lead through
 // nodes that are slow or gone. An author therefore sends its own votes and blocks to all connected validators
-// too (protocol §12.7). These are ordinary messages of their topics, which every release accepts.
+// too (protocol §12.7). These are ordinary messages of their topics, which every node accepts.
 
 // isValidator reports whether a node votes in the decision under way.
 func (n *Network) isValidator(id peer.ID) bool {

@@ -53,7 +53,7 @@ type voters struct {
 	seq        uint64
 }
 
-// serveUnlessReleased ignores the list of a peer that lacks the protocol, because an earlier release sends none.
+// serveUnlessReleased ignores the list of a peer that lacks the protocol, because such a peer sends none.
 func serveUnlessReleased(ctx context.Context, r *remote, st lineStream) error {
 	if !supports(r.n.host, r.ID, directProtocol) {
 		return nil

@@ -49,7 +49,7 @@ func (h deflatingHost) SetStreamHandler(id protocol.ID, handle network.StreamHan
 	h.Host.SetStreamHandler(id, func(st network.Stream) { handle(&inflatingStream{st, deflate.NewReader(st)}) })
 }
 
-// optionalStream is a stream that this node has opened with a protocol that older peers lack.
+// optionalStream is a stream that this node has opened with a protocol that the peer may lack.
 type optionalStream struct {
 	network.Stream
 	protocols peerstore.ProtoBook

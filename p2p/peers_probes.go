@@ -48,5 +48,5 @@ func (r *remote) isProbe() bool {
 }
 
 // ProbeAgent begins the agent of a host that connects with a temporary key, only to ask something (protocol §8).
-// It begins with EphemeralAgent, so that earlier releases do not wait for such a host to return either.
+// It begins with EphemeralAgent, because nobody should wait for such a host to return either.
 const ProbeAgent = "lp2pnode-ephemeral/probe"

@@ -12,7 +12,7 @@ import (
 // It is listed and counted like any peer. But no missed block can come from it, so only the other peers, which are
 // nodes, show that this node is part of a network.
 
-// lacksChain reports whether libp2p has identified a connected peer, and the peer does not offer sync, as every release
+// lacksChain reports whether libp2p has identified a connected peer, and the peer does not offer sync, as every node
 // does. The agent cannot decide that, because a program that embeds a node chooses its own. Nor can a refused
 // request, because a node that is starting, busy or damaged refuses some.
 func (n *Network) lacksChain(id peer.ID) bool {

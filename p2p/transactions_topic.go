@@ -14,7 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// Peers without /lp2p/transactions/1, such as nodes of the release d2e1cd1, exchange transactions
+// Peers without /lp2p/transactions/1, such as other libp2p programs, exchange transactions
 // over the topic transactions, and ask for whole pools (protocol §8).
 
 // wholePoolRequest asks for the transactions of the pool.

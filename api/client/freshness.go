@@ -70,7 +70,7 @@ func (w *highWater) raise(final *chain.Header) {
 }
 
 // coverage is what the answers to the requests of a context have to include. Its zero value demands nothing,
-// and only keeps the last view. An answer from an earlier release has no view, and is always accepted.
+// and only keeps the last view. An answer without a view, which a proxy may have dropped, is always accepted.
 type coverage struct {
 	key    chain.Address // whose nonces count, or ""
 	height uint64

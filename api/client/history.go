@@ -80,8 +80,8 @@ func (c *Client) adoptedRecoveries() chainview.Recoveries {
 	return ""
 }
 
-// noteProvedRecoveries takes the recoveries from a proof. An earlier release shows them nowhere else. A
-// receipt has only those before its block, so a shorter list says nothing.
+// noteProvedRecoveries takes the recoveries from a proof. A proxy or a dishonest node may have left them out of
+// the headers. A receipt has only those before its block, so a shorter list says nothing.
 func (c *Client) noteProvedRecoveries(hashes []chain.Hash) error {
 	if err := c.checkTrust(hashes); err != nil {
 		return err

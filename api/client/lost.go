@@ -61,7 +61,7 @@ func (c *Client) isAbsent(ctx context.Context, what string, ask presence) (bool,
 	if err != nil || has {
 		return false, err
 	}
-	if lag == "" && !answers.view().Known { // Some of the earlier releases say it only in a list of records.
+	if lag == "" && !answers.view().Known { // A proxy may have dropped the headers, but a list of records says it in its body.
 		if lag, err = c.behind(ctx); err != nil {
 			return false, err
 		}

@@ -32,7 +32,7 @@ func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain
 				return
 			}
 			for _, r := range page {
-				if from != "" && r.From != from {
+				if from != "" && r.From != from { // a faulty node
 					continue
 				}
 				count++

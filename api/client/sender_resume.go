@@ -85,7 +85,7 @@ func (s *Sender) currentVersion(ctx context.Context, stored storedTxs, tx *chain
 
 // checkDisplacement looks for pending transactions that the key has sent since with the nonces of some dropped ones, and with
 // lower fees. Nobody may be waiting for them any more, so they would be lost without a word. It refuses a payment or a
-// replacement that would displace one, and warns of an original record, which earlier releases resume in any case.
+// replacement that would displace one, and only warns if an original record would.
 func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []*chain.Transaction) error {
 	for _, tx := range txs {
 		for _, rival := range slices.Concat(withNonce(stored.originals, tx.Nonce), withNonce(stored.replacements, tx.Nonce)) {

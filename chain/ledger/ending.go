@@ -44,8 +44,8 @@ func (l *Ledger) refuseBlocks() error {
 	return nil
 }
 
-// refuseTransactions returns nil unless the ledger has ended. Its error breaks the rule writer, which the clients of all
-// releases take as final.
+// refuseTransactions returns nil unless the ledger has ended. Its error breaks the rule writer, which clients
+// take as final.
 func (l *Ledger) refuseTransactions() error {
 	if err := ending.Err(l); err != nil {
 		return endedError{err, chain.InvalidState(chain.RuleWriter, "a ledger that takes records", "one that has ended")}

@@ -205,7 +205,7 @@ func TestRecoveryFlagAdmitsOnlyTheNamedRecovery(t *testing.T) {
 		if _, _, errs := execute(t, h.env, "record", "--text", "x", "--key", "files", "--wait", "--api", virtualAddress(0)); !strings.Contains(errs, "depend on the recovery "+hash) {
 			t.Errorf("want a warning without the flag, got %s", errs)
 		}
-		silent := roundTripFunc(func(r *http.Request) (*http.Response, error) { // like an earlier release, or a dishonest node
+		silent := roundTripFunc(func(r *http.Request) (*http.Response, error) { // like a faulty proxy, or a dishonest node
 			response, err := h.RoundTrip(r)
 			if err == nil {
 				response.Header.Del("Lp2p-Height")

@@ -66,7 +66,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(r.URL.Path, "/v1/accounts/"):
 		fmt.Fprintf(w, `{"address":%q,"balance":%d,"next_nonce":%d}`, filepath.Base(r.URL.Path), n.balance, n.next)
 	case r.URL.Path == "/v1/budget":
-		http.NotFound(w, r) // as an earlier release answers
+		http.NotFound(w, r) // The command does without the budget.
 	case r.URL.Path == "/v1/pool":
 		size := 0
 		_, _ = fmt.Sscan(r.URL.Query().Get("size"), &size)

@@ -7,7 +7,7 @@ import (
 )
 
 // ClosedMark is an address whose key nobody has. A genesis that allocates 0 units to it belongs to
-// a closed group (protocol §3). A new field would make older verifiers refuse the genesis.
+// a closed group (protocol §3). It is no field, because verifiers refuse a genesis with one that they do not know.
 var ClosedMark = func() chain.Address {
 	key := sha256.Sum256([]byte("lp2p closed"))
 	return chain.AddressOf(key[:])

@@ -8,8 +8,8 @@ import (
 // firstDial matches the first element of a list of multiaddrs with their errors.
 var firstDial = regexp.MustCompile(`^/\S+: ([^;]+)`)
 
-// Brief shortens the error of a missing peer for a list. The nodes of all releases give an error for each address that
-// they have dialled. Brief returns that of the peer's main address, or else the first, without the address. Any other
+// Brief shortens the error of a missing peer for a list. A node gives an error for each address that
+// it has dialled. Brief returns that of the peer's main address, or else the first, without the address. Any other
 // text stays as it is.
 func Brief(errorOfPeer, mainAddress string) string {
 	if at := strings.Index(errorOfPeer, "; "+mainAddress+": "); at >= 0 && firstDial.MatchString(errorOfPeer) {

@@ -53,7 +53,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		}
 		return
 	}
-	if node.Block == r.Tip.Hash { // The node of an earlier release does not name its recoveries.
+	if node.Block == r.Tip.Hash { // A proxy or a dishonest node may leave the recoveries out of the headers.
 		chainview.NoteRecoveries(ctx, r.Finality.Recoveries())
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded

@@ -149,7 +149,7 @@ func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
 		w.wantProblem(w.post("k", `{"text":"one"}`), http.StatusServiceUnavailable, "not_final")
 	}
 
-	// Now the node neither knows that it is behind nor sends its height, like an earlier release, and
+	// Now the node neither knows that it is behind nor sends its height, as behind a faulty proxy, and
 	// takes a transaction before it catches up.
 	w.stop()
 	w.start()

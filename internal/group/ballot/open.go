@@ -48,7 +48,7 @@ func Open(self chain.Address, v *client.Validators, all *client.Organisations) (
 		}
 	}
 	for _, p := range all.Proposals {
-		if IsPlaceholderName(p.Organisation) { // seconded with an earlier release
+		if IsPlaceholderName(p.Organisation) { // The chain may have a vote that seconds another voter's placeholder.
 			continue
 		}
 		b := OnOrganisation(p)

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// tokenPrefix does not begin with ordinaryPrefix, so older programs refuse the token.
+	// tokenPrefix does not begin with ordinaryPrefix, so the token cannot be taken for an ordinary invitation.
 	tokenPrefix    = "lp2pf1"
 	ordinaryPrefix = "lp2p1"
 )

@@ -44,7 +44,7 @@ type Token struct {
 }
 
 // trustPrefix and a hash make the multiaddr /ip4/127.0.0.1/tcp/1/certhash/<SHA-256 multihash>. A
-// token has Trust in this form, which release 43feaf4 accepts and no transport dials.
+// token has Trust in this form, which passes for one of its addresses and which no transport dials.
 const trustPrefix = "\x04\x7f\x00\x00\x01\x06\x00\x01\xd2\x03\x22\x12\x20"
 
 // String returns the text of the token: lp2p1 and then base58 of the genesis hash, the inviter's

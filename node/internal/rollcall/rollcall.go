@@ -161,7 +161,7 @@ func (c *Caller) call(ctx context.Context, peers []peer.ID) heights {
 
 func (c *Caller) ownHeight() heights { return heights{addressOf(c.host.ID()): c.ledger.Final().Height} }
 
-// askAll asks the connected validators for their status, which those of every release send. If they
+// askAll asks the connected validators for their status, which every node sends. If they
 // do not suffice, it asks all peers to relay. The channel is closed after the last answer.
 func (c *Caller) askAll(ctx context.Context, peers []peer.ID) <-chan answer {
 	validators, suffice := c.validatorsAmong(peers)

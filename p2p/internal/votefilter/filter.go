@@ -261,7 +261,7 @@ func (f *Filter) filteringPeers(ids []peer.ID) iter.Seq2[peer.ID, *Peer] {
 }
 
 // heardDirectly lists the validators that have themselves sent a vote of a decision or of a later one, unless a
-// vote of theirs was overdue. It leaves out those without the protocol, because releases up to 2234fc0 send only
+// vote of theirs was overdue. It leaves out those without the protocol, because those may send only
 // to their mesh. It returns nil if this node makes no list.
 func (f *Filter) heardDirectly(seq uint64) *List {
 	validators := f.validators.Load()

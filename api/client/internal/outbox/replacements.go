@@ -7,8 +7,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// replacementsSuffix ends the name of a batch of replacements. It differs from batchSuffix, because the programs of
-// earlier releases would take a replacement for a second record.
+// replacementsSuffix ends the name of a batch of replacements. It differs from batchSuffix, so that no program
+// takes a replacement for a second record.
 const replacementsSuffix = ".replacements"
 
 func holdsReplacements(name string) bool { return strings.HasSuffix(name, replacementsSuffix) }

@@ -25,7 +25,7 @@ func TestReplacementsAreNoEntriesAndLeaveWithTheirNonces(t *testing.T) {
 		t.Errorf("want only a replacement with nonce 1, got %v and the entries %v", got, b.Entries())
 	}
 	if files, _ := filepath.Glob(filepath.Join(dir, "*.jsonl")); len(files) > 0 {
-		t.Errorf("earlier releases would read %q", files)
+		t.Errorf("%q would be read as batches", files)
 	}
 	if err := b.Prune(Mark{Nonce: 2}); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ type Plan struct {
 type Policy struct {
 	params    *chain.Params
 	allowance allowance
-	slowest   allowance              // counts blocks, as an owner with an earlier release or on a small device may do
+	slowest   allowance              // counts blocks, as an owner with --blocks-per-slot does
 	pace      allowance              // counts blocks, and delays only small pairs; its tokens are free without a pace
 	absent    map[chain.Address]bool // owners whose pair another validator has produced, until their next block
 
