@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -78,7 +80,7 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 		return usagef("unknown command %q (did you mean %s?)", arg, strings.Join(nested, " or "))
 	case len(commands) > 0:
 		return usagef("unknown command %.60q%s; see %s --help", arg, didYouMean(arg, commands), path)
-	case cmd.Flags().Lookup("file") != nil && !cmd.Flags().Lookup("file").Hidden:
+	case cmd.Flags().Lookup("file") != nil:
 		return usagef("unexpected argument %.60q (did you mean --file %s?); see %s --help", arg, shellQuote(arg), path)
 	}
 	return usagef("unexpected argument %.60q; see %s --help", arg, path)
@@ -120,12 +122,6 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	similar := ""
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		var names []string
-		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden {
-				names = append(names, "--"+f.Name)
-			}
-		})
 		name := "--" + unknown.GetSpecifiedName()
 		if _, err := strconv.Atoi(unknown.GetSpecifiedShortnames()); err == nil && strings.HasSuffix(cmd.Use, " AMOUNT") {
 			return usagef("AMOUNT must be positive")
@@ -133,21 +129,53 @@ func flagError(cmd *cobra.Command, err error) error {
 		if advice := alternatives[name]; advice != "" {
 			return usagef("%w: %s", err, advice)
 		}
-		similar = didYouMean(name, names)
+		similar = similarFlag(cmd, name)
 	}
 	return usagef("%w%s; see %s --help", err, similar, cmd.CommandPath())
 }
 
+// similarFlag is didYouMean for the flags of a command. It gives no hint rather than one for a flag with another meaning.
+func similarFlag(cmd *cobra.Command, got string) string {
+	const shortFlag = len("--name")
+	var own, settings []string
+	hasOwnValues := false
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		_, isSetting := f.Value.(*flagValue)
+		switch {
+		case f.Hidden:
+		case isSetting || f.Name == "config":
+			settings = append(settings, "--"+f.Name)
+		default:
+			own = append(own, "--"+f.Name)
+			hasOwnValues = hasOwnValues || f.NoOptDefVal == ""
+		}
+	})
+	if hasOwnValues { // The first word of a setting, such as "data", may then be the user's name for one of those values.
+		settings = slices.DeleteFunc(settings, func(name string) bool { return strings.HasPrefix(name, got+"-") })
+	}
+	names := slices.Concat(settings, own)
+	if len(got) > shortFlag {
+		return didYouMean(got, names)
+	}
+	// Two edits turn a short word into another word, unless they only swap letters.
+	letters := func(name string) []byte { return slices.Sorted(slices.Values([]byte(name))) }
+	swapped := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Equal(letters(name), letters(got)) })
+	return cmp.Or(suggest(got, names, 1), suggest(got, swapped, 2))
+}
+
 // didYouMean returns " (did you mean NAME?)" for the name most similar to got, or "".
 func didYouMean(got string, names []string) string {
-	known := &cobra.Command{} // cobra compares names of commands only
+	return cmp.Or(suggest(got, names, 1), suggest(got, names, 2))
+}
+
+// suggest returns " (did you mean NAME?)" for a name that begins with got or is at most some edits away from it, or "".
+func suggest(got string, names []string, edits int) string {
+	known := &cobra.Command{SuggestionsMinimumDistance: edits} // cobra compares names of commands only
 	for _, name := range names {
 		known.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
 	}
-	for known.SuggestionsMinimumDistance = 1; known.SuggestionsMinimumDistance <= 2; known.SuggestionsMinimumDistance++ {
-		if similar := known.SuggestionsFor(got); len(similar) > 0 {
-			return fmt.Sprintf(" (did you mean %s?)", similar[0])
-		}
+	if similar := known.SuggestionsFor(got); len(similar) > 0 {
+		return fmt.Sprintf(" (did you mean %s?)", similar[0])
 	}
 	return ""
 }

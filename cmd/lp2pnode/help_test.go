@@ -212,3 +212,30 @@ func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
 		}
 	})
 }
+
+func TestHintForAnUnknownFlagNamesNoFlagWithAnotherMeaning(t *testing.T) {
+	for line, want := range map[string]string{
+		"send --data x":       "",
+		"record --file x":     "",
+		"approve --fees 1":    "",
+		"status --data x":     "--data-dir",
+		"run --data x":        "--data-dir",
+		"send --data-dri x":   "--data-dir",
+		"send --datadir x":    "--data-dir",
+		"send --data-d x":     "--data-dir",
+		"send --confi x":      "--config",
+		"blocks --from 1":     "--from-height",
+		"record --fees 1":     "--fee",
+		"record --txet x":     "--text",
+		"record --resiept x":  "",
+		"record --reciept x":  "--receipt",
+		"record --subjekts x": "--subject",
+	} {
+		status, _, errs := execute(t, nil, strings.Fields(line)...)
+		_, hint, _ := strings.Cut(errs, "did you mean ")
+		hint, _, _ = strings.Cut(hint, "?")
+		if status != exitUsage || !strings.Contains(errs, "unknown flag") || hint != want {
+			t.Errorf("%s: want the hint %q, got status %d and %s", line, want, status, errs)
+		}
+	}
+}

@@ -101,7 +101,7 @@ func checkManPage(t *testing.T, cmd *cobra.Command, page string) {
 	}
 }
 
-// documentedCommands returns cmd and the commands below it that are neither hidden nor deprecated.
+// documentedCommands returns cmd and the commands below it that are not hidden.
 func documentedCommands(cmd *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{cmd}
 	for _, sub := range cmd.Commands() {
