@@ -27,8 +27,8 @@ import (
 )
 
 const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. An export is
-compressed with Zstandard if its name ends in .zst, and an import recognises Zstandard and gzip under
-any name. Pass - to use standard output or standard input.
+compressed with Zstandard if its name ends in .zst, and an import recognises Zstandard, gzip, xz and
+bzip2 under any name. Pass - to use standard output or standard input.
 
 On a chain with validators, a second file named FILE.finality proves which blocks are finalized, so
 keep the two files together. If FILE is -, name the second file with --finality.`

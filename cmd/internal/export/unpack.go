@@ -10,9 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
-// Unpack returns the text of an exported file, which may be compressed like a log. The first bytes of the
-// file decide that, so it needs no name. For a compression that cannot be read, the reader fails with an error that names it.
-// Unpack itself reads nothing, and the reader needs no Close.
+// Unpack returns the text of an exported file, which may be compressed with Zstandard, gzip, xz or bzip2. The first
+// bytes of the file decide that, so it needs no name. For another known compression, the reader fails with an error that
+// names it. Unpack itself reads nothing, and the reader needs no Close.
 func Unpack(file io.Reader) io.Reader { return &unpacker{file: bufio.NewReader(file)} }
 
 type unpacker struct {
@@ -35,7 +35,8 @@ func openText(file *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	format := packed.Format(start)
-	if frame := new(zstd.Header); frame.Decode(start) == nil && frame.Skippable {
+	var frame zstd.Header
+	if frame.Decode(start) == nil && frame.Skippable { // Format knows only one of the sixteen marks of such a frame.
 		format = "zstd"
 	}
 	if format != "" {
