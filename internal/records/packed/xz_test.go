@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"testing"
 
 	"github.com/ulikunitz/xz"
@@ -56,28 +55,22 @@ func TestXZDictionaryMayHave128MiBButTakesOnlyWhatTheTextNeeds(t *testing.T) {
 	}
 }
 
-// heldMemory returns the bytes of the heap that have not been given back to the operating system.
-func heldMemory() int64 {
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapSys - stats.HeapReleased)
-}
-
-func TestXZHoldsOnlyItsLastDictionary(t *testing.T) {
+func TestXZTakesTwiceItsDictionaryAndForcesNoCollection(t *testing.T) {
 	const dictionary = 32 << 20
 	text := bytes.Repeat([]byte("one line\n"), dictionary/2/9+100) // just long enough for the last doubling
 	file := xzFile(t, text, lzma.MinDictCap, func(header []byte) { header[4] = lzma.EncodeDictCap(dictionary) })
-	reader := packed.Unpack("xz", bytes.NewReader(file))
-	length := int64(len(text))
-	debug.FreeOSMemory()
-	before := heldMemory()
-	if _, err := io.CopyN(io.Discard, reader, length); err != nil {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if _, err := io.Copy(io.Discard, packed.Unpack("xz", bytes.NewReader(file))); err != nil {
 		t.Fatal(err)
 	}
-	if held := heldMemory() - before; held < dictionary/2 || held > dictionary*5/4 {
-		t.Errorf("a dictionary of %d bytes holds %d bytes of memory", dictionary, held)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated < dictionary || allocated > 2*dictionary+4<<20 {
+		t.Errorf("a dictionary of %d bytes takes %d bytes of memory", dictionary, allocated)
 	}
-	runtime.KeepAlive(reader)
+	if forced := after.NumForcedGC - before.NumForcedGC; forced > 0 {
+		t.Errorf("the reader has forced %d garbage collections on the whole program", forced)
+	}
 }
 
 func TestXZTextMayBeLongerThanItsDictionary(t *testing.T) {
