@@ -211,10 +211,7 @@ func (h *handlers) verifyAndSubmit(ctx context.Context, txs []*chain.Transaction
 
 // batchLines returns the lines of a batch that are not blank.
 func batchLines(body []byte) (lines [][]byte, err error) {
-	if body, err = people.Text(body); err != nil {
-		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
-	}
-	for line := range bytes.Lines(body) {
+	for line := range bytes.Lines(people.Text(body)) {
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue
 		}

@@ -264,10 +264,7 @@ func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
 		Seed       uint64
 		Step       []struct{ Wait, Do, Node string }
 	}{cfg.Nodes, cfg.Validators, cfg.Interval.String(), cfg.Seed, nil}
-	if raw, err = input.Text(raw); err != nil {
-		return cfg, nil, err
-	}
-	if err := toml.NewDecoder(bytes.NewReader(raw)).DisallowUnknownFields().Decode(&file); err != nil {
+	if err := toml.NewDecoder(bytes.NewReader(input.Text(raw))).DisallowUnknownFields().Decode(&file); err != nil {
 		if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 			err = fmt.Errorf("unknown field:\n%s", strict.String())
 		}

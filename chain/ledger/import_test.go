@@ -158,8 +158,7 @@ func FuzzImport(f *testing.F) {
 	f.Add("\xff\xfe\r\x00\n\x00")
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := w.ledger.Import(t.Context(), strings.NewReader(text), ledger.ImportOptions{})
-		decoded, notText := input.Text([]byte(text))
-		blank := notText == nil && input.Trim(string(decoded)) == ""
+		blank := input.Trim(string(input.Text([]byte(text)))) == ""
 		if lines := uint64(strings.Count(text, "\n") + 1); got.Added+got.Known > lines || err == nil && got.Added+got.Known == 0 && !blank {
 			t.Errorf("%+v of %d lines: %v", got, lines, err)
 		}

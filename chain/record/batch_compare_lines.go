@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/internal/stricttext"
 )
 
 // lookAhead is how many lines after a difference are read to tell its kind.
@@ -56,7 +57,7 @@ func (c *comparison) compareLog(r *BatchReader) error {
 		}
 		got, err := orEnd(log.Next())
 		switch {
-		case want == nil && (got != nil || errors.Is(err, input.ErrEncoding)): // which is half a character so far
+		case want == nil && (got != nil || errors.Is(err, stricttext.ErrEncoding)): // which is half a character so far
 			c.log.grown, c.log.whole = true, number-1
 			return nil
 		case err != nil:

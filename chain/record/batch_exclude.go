@@ -1,7 +1,6 @@
 package record
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/stricttext"
 )
 
 const (
@@ -54,7 +53,7 @@ func ParseIgnoreFile(content []byte) (*Patterns, error) {
 	if len(content) > MaxIgnoreBytes {
 		return nil, fmt.Errorf("it has more than %d bytes", MaxIgnoreBytes)
 	}
-	text, err := input.ReadAll(bytes.NewReader(content), 2*MaxIgnoreBytes)
+	text, err := stricttext.Text(content)
 	if err != nil {
 		return nil, err
 	}
@@ -65,6 +64,9 @@ func ParseIgnoreFile(content []byte) (*Patterns, error) {
 	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.Trim(line, " \t\r"); line == "" || line[0] == '#' && !strings.Contains(line, "\r") {
 			continue
+		}
+		if strings.Contains(line, "\x00") {
+			return nil, fmt.Errorf("line %d: it has a zero byte (save the file as UTF-8)", i+1)
 		}
 		if err := p.add(line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)

@@ -38,6 +38,7 @@ func byGenesis(name string, file sample, want string, files map[string]string, e
 
 func (s *batchSamples) excludeVectors() []batchVector {
 	const name, except = record.IgnoreName, dated + "#excluded"
+	const unmarked, fourMarks = "x\x00\n\x00", "\uFEFF\uFEFF\uFEFF\uFEFFx\n"
 	files := map[string]string{name: ignored, "docs/a.txt": "a"}
 	leaves := []string{fileLeaf(name, ignored), fileLeaf("docs/a.txt", "a")}
 	a, whole := archiveOf(leaves...), s.archive.String()
@@ -52,6 +53,11 @@ func (s *batchSamples) excludeVectors() []batchVector {
 		byGenesis("excluded: the patterns are erased and replaced", a.splice(2, 2, erased(leaves[0])), differs, files, name, "forged", "forged", "").
 			erasing(1).finds(record.Added, name, 0),
 		byGenesis("excluded: an invalid line leaves out nothing", archiveOf(fileLeaf(name, "x\n!y\n")), differs, map[string]string{name: "x\n!y\n"}, "x", "").finds(record.Added, "x", 0),
+		byGenesis("excluded: UTF-16 without a mark leaves out nothing", archiveOf(fileLeaf(name, unmarked)), differs, map[string]string{name: unmarked}, "x", "").
+			finds(record.Added, "x", 0),
+		byGenesis("excluded: only four marks are dropped", archiveOf(fileLeaf(name, "\uFEFF"+fourMarks)), differs, map[string]string{name: "\uFEFF" + fourMarks}, "x", "").
+			finds(record.Added, "x", 0),
+		byGenesis("excluded: patterns after four marks", archiveOf(fileLeaf(name, fourMarks)), except, map[string]string{name: fourMarks}, "x", ""),
 		verdictOn("excluded: patterns come later", whole, always(differs)).dir(name, "forged\n"+name, "forged", "").finds(record.Added, name, 0),
 		verdictOn("excluded: by the user", whole, provedWith(record.CodeExcluded)).given(given{"exclude": "report.*"}).
 			dir("2024/report.txt", "changed", "2025/report.txt", "-", "report.new", ""),
@@ -121,6 +127,21 @@ func TestInvalidPatternsNameTheirLine(t *testing.T) {
 	}
 	if p, err := record.ParseIgnoreFile([]byte(inUTF16("caf\u00e9\r\n"))); err != nil || !p.Match("a/cafe\u0301/b") {
 		t.Errorf("UTF-16: got %v", err)
+	}
+}
+
+func TestIgnoreFileInAnotherEncodingIsRefused(t *testing.T) {
+	for name, content := range map[string]string{
+		"UTF-16LE without a mark": inUTF16("*.tmp\n")[2:],
+		"UTF-16BE without a mark": "\x00a\x00b",
+		"half a character":        inUTF16("*.tmp") + "x",
+		"half a surrogate pair":   inUTF16("# ") + "\x00\xd8\n\x00",
+		"UTF-32":                  "\xff\xfe\x00\x00a\x00\x00\x00",
+		"Latin-1":                 "caf\xe9\n",
+	} {
+		if _, err := record.ParseIgnoreFile([]byte(content)); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("%s: want advice on the encoding, got %v", name, err)
+		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/stricttext"
 )
 
 // MaxLineBytes is the longest line of a log whose text a receipt file has. Of a longer line, it has
@@ -29,27 +29,15 @@ func NewLineReader(log io.Reader) *LineReader {
 	return &LineReader{from: bufio.NewReaderSize(log, 64<<10)}
 }
 
-// begin chooses the encoding. It waits for no more bytes than the first line has.
-func (r *LineReader) begin() error {
-	start, err := r.from.Peek(1)
-	if err == nil && start[0] >= 0xfe {
-		start, err = r.from.Peek(2)
-	}
-	if mark := string(start); mark == "\xff\xfe" || mark == "\xfe\xff" {
-		r.from = bufio.NewReaderSize(input.NewReader(r.from), r.from.Size())
-	}
-	if r.begun = true; len(start) > 0 && errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
-}
-
 // Next returns the next line as a leaf without salt, or io.EOF. The leaf is valid until the next call.
 func (r *LineReader) Next() (*Leaf, error) {
 	if !r.begun {
-		if err := r.begin(); err != nil {
+		r.begun = true
+		text, err := stricttext.Decode(r.from)
+		if err != nil {
 			return nil, err
 		}
+		r.from = text
 	}
 	var sum hash.Hash
 	var hashed int

@@ -159,8 +159,6 @@ func (r *BatchReader) readLine() ([]byte, error) {
 		return nil, io.EOF
 	case errors.Is(err, bufio.ErrTooLong):
 		return nil, &DamageError{Line: r.read + 1, Err: fmt.Errorf("it has more than %d bytes", MaxInputBytes)}
-	case errors.Is(err, input.ErrEncoding):
-		return nil, &DamageError{Line: r.read + 1, Err: err}
 	default:
 		return nil, err
 	}
@@ -254,7 +252,7 @@ func (r *BatchReader) readAny(line []byte) (isLeaf bool, err error) {
 		Transaction jsontext.Value `json:"transaction"`
 	}
 	switch err = json.Unmarshal(line, &has); {
-	case err != nil && r.lines.Err() != nil && !errors.Is(r.lines.Err(), input.ErrEncoding):
+	case err != nil && r.lines.Err() != nil:
 		return false, r.lines.Err()
 	case err != nil && r.unended && r.number == r.read && r.mayBeCut:
 		r.cutLine = r.number

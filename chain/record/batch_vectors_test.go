@@ -239,6 +239,7 @@ func (s *batchSamples) archiveVectors() []batchVector {
 func (s *batchSamples) logVectors() []batchVector {
 	l, lines := s.log, sample(logged)
 	whole, without := l.String(), l.splice(3, 3, erased(s.lines[1])).String()
+	firstBatch := slices.Concat(l[:5], sample{s.final(1, 3)}).String()
 	uncertified := damaged("log: an earlier receipt without a quorum", 10, l.splice(10, 10, text(s.receipt(1, 2, 1))).String())
 	uncertified.Want = map[string]string{"genesis": no}
 	return []batchVector{
@@ -246,6 +247,9 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: with its lines", whole, proved).file("app.log", lines.String()),
 		verdictOn("log: with CRLF, and no end of the last line", whole, proved).file("app.log", strings.Join(lines, "\r\n")),
 		verdictOn("log: with a byte order mark", whole, proved).file("app.log", "\uFEFF"+lines.String()),
+		verdictOn("log: with two marks of UTF-8", whole, always(differs)).file("app.log", "\uFEFF\uFEFF"+lines.String()).finds(record.Changed, "", 1),
+		verdictOn("log: with four marks of UTF-16", firstBatch, proved).file("app.log", inUTF16(strings.Repeat("\uFEFF", 3)+lines[:3].String())),
+		verdictOn("log: with five marks of UTF-16", firstBatch, always(differs)).file("app.log", inUTF16(strings.Repeat("\uFEFF", 4)+lines[:3].String())).finds(record.Changed, "", 1),
 		verdictOn("log: with the hash of the last tip", whole, want("VALID by block 3", dated, dated)).given(given{"trust": s.hash(3)}),
 		verdictOn("log: a changed line", whole, always(differs)).file("app.log", lines.splice(4, 4, "latin-1: \xe8").String()).finds(record.Changed, "", 4),
 		verdictOn("log: a changed long line", whole, always(differs)).file("app.log", lines.splice(7, 7, "other").String()).finds(record.Changed, "", 7),

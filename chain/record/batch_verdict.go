@@ -102,7 +102,7 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 	o.Name, o.ContentName = cmp.Or(o.Name, "the receipt file"), cmp.Or(o.ContentName, "your copy")
 	c := &comparison{BatchOptions: o}
 	format, text, err := Detect(file)
-	if err != nil && !errors.Is(err, input.ErrEncoding) { // the next read says where that is
+	if err != nil {
 		return nil, err
 	}
 	read := c.readBatches
@@ -211,7 +211,7 @@ func (c *comparison) checkEarlierReceipts(r *BatchReader) func(*chain.Receipt) e
 func (c *comparison) readItem(text io.Reader) (*chain.Receipt, error) {
 	c.Format, c.Items = ItemProof, 1
 	raw, err := input.ReadAll(text, MaxInputBytes)
-	if errors.Is(err, input.ErrTooLarge) || errors.Is(err, input.ErrEncoding) {
+	if errors.Is(err, input.ErrTooLarge) {
 		return nil, &DamageError{Line: 1, Err: err}
 	} else if err != nil {
 		return nil, err

@@ -38,9 +38,5 @@ func canonicalReceipt(raw []byte) ([]byte, error) {
 	if len(raw) > MaxInputBytes {
 		return nil, fmt.Errorf("more than %d bytes", MaxInputBytes)
 	}
-	raw, err := input.Text(raw)
-	if err != nil {
-		return nil, err
-	}
-	return canonical.FromJSON(raw, &chain.Receipt{})
+	return canonical.FromJSON(input.Text(raw), &chain.Receipt{})
 }

@@ -20,7 +20,7 @@ from typing import Any
 
 import finality as protocol
 from finality import Broken, canonical, has_fields, is_hex, is_integer, require, sha256
-from patterns import IGNORE_NAME, covers, excluded, is_gap, patterns_of
+from patterns import IGNORE_NAME, covers, excluded, is_gap, patterns_of, without_marks
 
 Object = dict[str, Any]
 Difference = dict[str, Any]
@@ -124,7 +124,7 @@ def lines_of(log: bytes, first: Object) -> list[bytes]:
     if log.startswith(GZIP_MARK) and not bytes_of(first).startswith(GZIP_MARK):
         log = gzip.decompress(log)
     if log.startswith(UTF16_MARKS):
-        log = log.decode("utf-16").encode()
+        log = without_marks(log).encode()
     elif "sha256" not in first and not bytes_of(first).startswith(MARK):
         log = log.removeprefix(MARK)
     lines = log.split(b"\n")

@@ -1,4 +1,4 @@
-"""The patterns of §9.8 of docs/protocol.md and the gaps of §9.1, for batches.py."""
+"""The patterns of §9.8 of docs/protocol.md, and the gaps and byte order marks of §9.1, for batches.py."""
 
 import re
 import unicodedata
@@ -21,10 +21,18 @@ def is_pattern(text: str) -> bool:
     return all(name not in ("", ".", "..") for name in names_of(text))
 
 
+def without_marks(content: bytes) -> str:
+    """The text of UTF-8 or marked UTF-16, without up to four byte order marks."""
+    if content.startswith(b"\xff\xfe\0\0"):
+        raise UnicodeError("UTF-32")
+    encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(content[:2], "utf-8")
+    return re.sub("^\ufeff{1,4}", "", content.decode(encoding))
+
+
 def patterns_of(content: bytes) -> list[str]:
     """The patterns of a file; none if it is invalid."""
     try:
-        text = content.decode("utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig")
+        text = without_marks(content)
     except UnicodeError:
         return []
     lines = [line.strip(" \t\r") for line in text.split("\n")]

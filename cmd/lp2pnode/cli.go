@@ -301,11 +301,8 @@ func readInputWith(path string, stdin io.Reader, read func(io.Reader) ([]byte, e
 		name, stdin = path, f
 	}
 	raw, err := read(stdin)
-	switch {
-	case errors.Is(err, input.ErrTooLarge):
+	if errors.Is(err, input.ErrTooLarge) {
 		return nil, fmt.Errorf("%s is %w", name, err)
-	case errors.Is(err, input.ErrEncoding):
-		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return raw, err
 }

@@ -122,7 +122,7 @@ func (e editor) layout(receipt string) string {
 		return receipt
 	}
 	var wide []byte
-	for _, unit := range utf16.Encode([]rune(receipt)) {
+	for _, unit := range utf16.Encode([]rune("\uFEFF" + strings.TrimPrefix(receipt, "\uFEFF"))) {
 		wide = order.AppendUint16(wide, unit)
 	}
 	return string(wide)

@@ -25,8 +25,7 @@ func (b Block) Marker() []byte {
 // ParseMarker returns the block that the content of a marker file names, or nil if it is damaged.
 func ParseMarker(raw []byte) *Block {
 	var b Block
-	raw, err := input.Text(raw)
-	if err != nil || json.Unmarshal(raw, &b) != nil || b.Hash == (chain.Hash{}) {
+	if json.Unmarshal(input.Text(raw), &b) != nil || b.Hash == (chain.Hash{}) {
 		return nil
 	}
 	return &b

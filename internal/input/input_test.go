@@ -39,12 +39,12 @@ func FuzzEveryEncodingGivesTheText(f *testing.F) {
 			return
 		}
 		for _, raw := range [][]byte{
-			[]byte(text), []byte("\uFEFF" + text), toUTF16("\uFEFF"+text, binary.LittleEndian), toUTF16("\uFEFF\uFEFF"+text, binary.BigEndian),
+			[]byte(text), []byte("\uFEFF" + text), toUTF16("\uFEFF"+text, binary.LittleEndian), toUTF16("\uFEFF"+text, binary.BigEndian),
 		} {
 			got, err := input.ReadAll(iotest.OneByteReader(bytes.NewReader(raw)), int64(len(text)))
-			whole, wholeErr := input.Text(raw)
-			if string(got) != text || string(whole) != text || err != nil || wholeErr != nil {
-				t.Errorf("%q: got %q, %v, and %q, %v", raw, got, err, whole, wholeErr)
+			whole := input.Text(raw)
+			if string(got) != text || string(whole) != text || err != nil {
+				t.Errorf("%q: got %q, %v, and %q", raw, got, err, whole)
 			}
 		}
 	})
@@ -55,19 +55,20 @@ func FuzzTextChangesOnlyWhatIsEncoded(f *testing.F) {
 		f.Add([]byte(raw))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		text, err := input.Text(raw)
-		if err != nil && !errors.Is(err, input.ErrEncoding) || err == nil && !bytes.HasSuffix(raw, text) && !utf8.Valid(text) {
-			t.Errorf("got %q, %v", text, err)
+		if text := input.Text(raw); !bytes.HasSuffix(raw, text) && !utf8.Valid(text) {
+			t.Errorf("got %q", text)
 		}
 	})
 }
 
-func TestUndecodableTextNamesItsEncoding(t *testing.T) {
+func TestOnlyTheFirstMarkChoosesTheEncoding(t *testing.T) {
 	for raw, want := range map[string]string{
-		"\xff\xfea\x00b": "UTF-16", "\xff\xfe\x00\xd8a\x00": "UTF-16", "\xfe\xff\xd8\x00": "UTF-16", "\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
+		"a\x00b\x00": "a\x00b\x00", "{\x00}\x00": "{\x00}\x00", "gr\xfc\xdfe": "gr\xfc\xdfe", "\uFEFFgr\xfc\xdfe": "gr\xfc\xdfe",
+		"\uFEFF\uFEFFa": "\uFEFFa", "\xff\xfea\x00b": "a\uFFFD", "\xff\xfe\x00\xd8a\x00": "\uFFFDa",
 	} {
-		if _, err := input.Text([]byte(raw)); !errors.Is(err, input.ErrEncoding) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: want an error with %s, got %v", raw, want, err)
+		got, err := input.ReadAll(strings.NewReader(raw), 100)
+		if whole := input.Text([]byte(raw)); string(got) != want || string(whole) != want || err != nil {
+			t.Errorf("%q: want %q, got %q, %v, and %q", raw, want, got, err, whole)
 		}
 	}
 }

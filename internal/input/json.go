@@ -88,7 +88,7 @@ func (s *Scanner) Bytes() []byte { return s.value }
 // Line returns the number of the line on which the value or the error begins.
 func (s *Scanner) Line() uint64 { return s.line }
 
-// Err returns why Scan has stopped before the end. It may match ErrTooLarge or ErrEncoding.
+// Err returns why Scan has stopped before the end. It may match ErrTooLarge.
 func (s *Scanner) Err() error { return s.err }
 
 // maxDepth bounds the time that sorting takes.

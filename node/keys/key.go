@@ -134,11 +134,8 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	if len(raw) > MaxBytes {
 		return Key{}, fmt.Errorf("%w: want at most %d bytes", ErrNotKey, MaxBytes)
 	}
-	text, err := input.Text(raw)
-	if err != nil {
-		return Key{}, fmt.Errorf("%w: %w", ErrNotKey, err)
-	}
-	switch text = bytes.TrimSpace(text); {
+	text := bytes.TrimSpace(input.Text(raw))
+	switch {
 	case bytes.HasPrefix(text, []byte(armor.Header)):
 		return decrypt(trimLines(text), passphrase)
 	case bytes.HasPrefix(text, []byte("{")):

@@ -6,17 +6,18 @@ import (
 	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/stricttext"
 )
 
 // ReadPassphrase reads a passphrase from a private file or a pipe. It is the one line that is not
-// blank, with its spaces. The file may have a byte order mark, or be UTF-16.
+// blank, with its spaces. The file may be UTF-8, or UTF-16 with a byte order mark.
 func ReadPassphrase(path string) (Passphrase, error) {
 	raw, err := readPrivate(path, 4*maxPassphraseBytes)
 	if err != nil {
 		return Passphrase{}, err
 	}
 	literal := strings.TrimSuffix(strings.TrimSuffix(string(raw), "\n"), "\r")
-	text, err := input.Text(raw)
+	text, err := stricttext.Text(raw)
 	if err != nil && strings.ContainsAny(literal, "\r\n") {
 		return Passphrase{}, fmt.Errorf("%s: %w", path, err)
 	} else if err != nil {
@@ -44,7 +45,10 @@ func ReadPassphrase(path string) (Passphrase, error) {
 	return p, nil
 }
 
-// IsText reports whether people can type p: it is UTF-8, and more than a byte order mark.
+// IsText reports whether people can type p: it is UTF-8 without a zero byte, and more than a byte order mark.
 func (p Passphrase) IsText() bool {
-	return p.IsZero() || utf8.ValidString(*p.text) && strings.Trim(*p.text, "\uFEFF") != ""
+	if p.IsZero() {
+		return true
+	}
+	return utf8.ValidString(*p.text) && !strings.Contains(*p.text, "\x00") && strings.Trim(*p.text, "\uFEFF") != ""
 }

@@ -46,3 +46,27 @@ func TestFileWithOnlyAMarkOpensItsKey(t *testing.T) {
 		t.Errorf("got %v, and a text: %t", err, file.IsText())
 	}
 }
+
+func TestPassphraseFileKeepsEveryCharacter(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "passphrase")
+	for _, row := range []struct {
+		content, want string
+		isText        bool
+	}{
+		{"\uFEFF\uFEFF\uFEFFhorse\r\n", "horse", true},
+		{"\xff\xfe\xff\xfe\xff\xfeh\x00o\x00\r\x00\n\x00", "ho", true},
+		{"\xff\xfe\x00\xd8random", "\xff\xfe\x00\xd8random", false},
+		{"h\x00o\x00", "h\x00o\x00", false},
+	} {
+		if err := os.WriteFile(path, []byte(row.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := ReadPassphrase(path)
+		if err != nil {
+			t.Fatalf("%q: %v", row.content, err)
+		}
+		if *got.text != row.want || got.IsText() != row.isText {
+			t.Errorf("%q: want %q, got %q, and a text: %t", row.content, row.want, *got.text, got.IsText())
+		}
+	}
+}

@@ -258,12 +258,8 @@ type keyFile struct {
 
 // parseFile reads a keyFile. Its errors quote nothing.
 func parseFile(raw []byte) (keyFile, error) {
-	raw, err := input.Text(raw)
-	if err != nil {
-		return keyFile{}, err
-	}
 	var f keyFile
-	if json.Unmarshal(raw, &f, json.RejectUnknownMembers(true)) != nil {
+	if json.Unmarshal(input.Text(raw), &f, json.RejectUnknownMembers(true)) != nil {
 		return keyFile{}, errors.New("it is not JSON with an address and a key")
 	}
 	if f.SSHAgent && f.Address != "" && f.Age+f.Key == "" {

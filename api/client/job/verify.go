@@ -106,7 +106,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 
 // verifySingle returns the verdict on the receipt of one record.
 func (o *VerifyOptions) verifySingle(ctx context.Context, file io.Reader, judge judgeFunc) (*record.BatchVerdict, error) {
-	receipt, err := input.ReadAll(input.NewReader(file), record.MaxInputBytes)
+	receipt, err := input.ReadAll(file, record.MaxInputBytes)
 	if err != nil {
 		return nil, o.unreadable(err)
 	}

@@ -71,8 +71,6 @@ func (o *VerifyOptions) unreadable(err error) error {
 	switch {
 	case errors.Is(err, input.ErrTooLarge):
 		return fmt.Errorf("%s is %w", o.Name, err)
-	case errors.Is(err, input.ErrEncoding):
-		return fmt.Errorf("%s: %w", o.Name, err)
 	case errors.As(err, new(*receiptfile.UnsupportedError)):
 		return fmt.Errorf("cannot check %s: %w", o.Name, err)
 	}

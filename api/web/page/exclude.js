@@ -1,8 +1,9 @@
 // The patterns whose files a comparison with a folder leaves out (protocol §9.8).
 
-import { utf8 } from "./bytes.js";
+import { concat, utf8 } from "./bytes.js";
 import { comparableName, quoted } from "./content.js";
-import { readText, UnfitText } from "./input.js";
+import { UnfitText } from "./input.js";
+import { strictTextParts } from "./stricttext.js";
 
 /**
  * @typedef {{text: string, names: string[][], fromTop: boolean, folder: boolean}} Pattern names has each name, split at
@@ -40,7 +41,9 @@ export async function parseIgnoreFile(file) {
   if (file.size > MAX_IGNORE_BYTES) throw new BadPattern(`it has more than ${MAX_IGNORE_BYTES} bytes`);
   let lines;
   try {
-    lines = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(await readText(file, 2 * MAX_IGNORE_BYTES)).split("\n");
+    const parts = [];
+    for await (const part of strictTextParts(file)) parts.push(part);
+    lines = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(concat(...parts)).split("\n");
   } catch (error) {
     throw error instanceof UnfitText || error instanceof TypeError ? new BadPattern("it is not UTF-8 (save it in that encoding)") : error;
   }

@@ -1,7 +1,7 @@
 // The content of a gzip file, in parts, so that a small file cannot take much memory.
 
 const PACKED_BYTES = 16 << 10; // unpack to at most 17 MB
-const UNPACKED_START_BYTES = 16; // hold all byte order marks
+const UNPACKED_START_BYTES = 16; // hold all byte order marks that a log loses
 
 /**
  * Yields the unpacked parts of a gzip file. Decompressors queue their output without a useful limit, so this one gets

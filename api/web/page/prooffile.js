@@ -1,8 +1,7 @@
 // The data of a proof, which is one HTML file with a receipt, a genesis file and a checker (protocol §9.5). The
 // results are those of package prooffile.
 
-import { concat } from "./bytes.js";
-import { readText, textParts, UnfitText } from "./input.js";
+import { readText } from "./input.js";
 
 /** @typedef {{receipt: Uint8Array, tlogProof: Uint8Array}} ProofParts tlogProof is empty if the proof has none */
 
@@ -21,13 +20,7 @@ const looseText = (bytes) => new TextDecoder("utf-8", { ignoreBOM: true }).decod
 
 /** @param {Blob} file @param {number} size how many of its bytes are read */
 async function looseStart(file, size) {
-  const parts = [];
-  try {
-    for await (const part of textParts(file.slice(0, size))) parts.push(part);
-  } catch (error) {
-    if (!(error instanceof UnfitText)) throw error; // otherwise the reader of the whole text says where
-  }
-  return looseText(concat(...parts).subarray(0, PROOF_START_BYTES));
+  return looseText((await readText(file.slice(0, size), Infinity)).subarray(0, PROOF_START_BYTES));
 }
 
 /**

@@ -68,7 +68,7 @@ test("a folder may have its receipt file once, under any name", async () => {
 test("damage is found in its line, also in UTF-16 and in an indented proof", async () => {
   const lines = vector("archive: alone").receipt.split("\n");
   const wide = Buffer.from("\ufeff" + lines.slice(0, 4).join("\n"), "utf16le");
-  await assert.rejects(compare(new Blob([wide.subarray(0, -9)])), { line: 4, message: /UTF-16, but cut off/ });
+  await assert.rejects(compare(new Blob([wide.subarray(0, -9)])), { line: 4, message: /ends in the middle of this line/ });
   await assert.rejects(compare(new Blob([lines[0] + "\n", new Uint8Array(17e6)])), { line: 2, message: /more than 16908288 bytes/ });
   const proof = vector("item: indented").receipt.split("\n");
   await assert.rejects(readItem(new Blob([proof.slice(0, 9).join("\n")])), { line: 9 });

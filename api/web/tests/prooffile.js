@@ -5,7 +5,6 @@
 
 import { createInterface } from "node:readline";
 
-import { UnfitText } from "../page/input.js";
 import { DamagedProof, readProof } from "../page/prooffile.js";
 import { proofName } from "../page/proofsave.js";
 
@@ -18,7 +17,7 @@ async function outcomeOf(file) {
     const parts = await readProof(file);
     return parts ? { Outcome: "proof", Receipt: base64(parts.receipt), TlogProof: base64(parts.tlogProof) } : { Outcome: "other" };
   } catch (error) {
-    if (error instanceof DamagedProof || error instanceof UnfitText) return { Outcome: error instanceof UnfitText ? "unfit" : "damaged" };
+    if (error instanceof DamagedProof) return { Outcome: "damaged" };
     throw error;
   }
 }

@@ -153,8 +153,6 @@ func readJSON(body *digestReader, limit int64) (wanted record.Record, subject *s
 	switch {
 	case errors.Is(err, input.ErrTooLarge):
 		return wanted, nil, newProblem(http.StatusRequestEntityTooLarge, "too_large", "the JSON has more than %d bytes: send a large text as a file's bytes, with ?name=NAME", limit)
-	case errors.Is(err, input.ErrEncoding):
-		return wanted, nil, invalid("the body is no JSON: %v; %s", err, wantForms)
 	case err != nil:
 		return wanted, nil, cutOff(err)
 	}

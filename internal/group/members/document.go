@@ -83,11 +83,8 @@ func Parse(line []byte, genesis chain.Hash) (*Document, error) {
 
 // ParseFile is Parse for a file, which may have any form of JSON. An empty file is an error.
 func ParseFile(text []byte, genesis chain.Hash) (*Document, error) {
-	text, err := input.Text(text)
-	if err != nil {
-		return nil, err
-	}
-	if text = bytes.TrimSpace(text); len(text) == 0 {
+	text = bytes.TrimSpace(input.Text(text))
+	if len(text) == 0 {
 		return nil, errors.New("the file is empty")
 	}
 	if len(text) > MaxBytes {

@@ -68,7 +68,7 @@ func Read(file io.Reader) iter.Seq2[Link, error] {
 				}
 			}
 		}
-		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) || errors.Is(err, input.ErrEncoding) {
+		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 			yield(Link{}, &DamageError{Line: read + 1, Err: err})
 		} else if err != nil {
 			yield(Link{}, err)

@@ -62,10 +62,10 @@ func appendPart(text []byte, label string, content []byte) []byte {
 }
 
 // Read returns the parts of a proof in any encoding that package input reads. If file is no proof,
-// the parts are nil, and the reader has all its bytes. An error may match ErrDamaged,
-// input.ErrTooLarge or input.ErrEncoding.
+// the parts are nil, and the reader has all its bytes. An error may match ErrDamaged or
+// input.ErrTooLarge.
 func Read(file io.Reader) (*Parts, io.Reader, error) {
-	const enough = 2*startBytes + 16 // in UTF-16, after byte order marks
+	const enough = 2*startBytes + 2 // in UTF-16, after the byte order mark
 	whole := bufio.NewReaderSize(file, enough)
 	raw, err := whole.Peek(enough)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -74,7 +74,8 @@ func Read(file io.Reader) (*Parts, io.Reader, error) {
 	if err != nil { // a terminal would wait for a second end
 		whole = bufio.NewReader(bytes.NewReader(raw))
 	}
-	start, _ := io.ReadAll(io.LimitReader(input.NewReader(bytes.NewReader(raw)), startBytes)) // the reader of the whole text reports an error
+	start := input.Text(raw)
+	start = start[:min(len(start), startBytes)]
 	if !bytes.HasPrefix(bytes.TrimLeft(start, space), []byte("<")) || !bytes.Contains(start, begin(receiptLabel)) {
 		return nil, whole, nil
 	}

@@ -46,8 +46,6 @@ func read(t *testing.T, file string) reading {
 	switch {
 	case errors.Is(err, ErrDamaged):
 		return reading{Outcome: "damaged"}
-	case errors.Is(err, input.ErrEncoding), errors.Is(err, input.ErrTooLarge):
-		return reading{Outcome: "unfit"}
 	case err != nil:
 		t.Fatal(err)
 	case parts != nil:
@@ -67,17 +65,16 @@ func forms() map[reading][]string {
 	return map[reading][]string{
 		readingOf(sample): {
 			whole, "\uFEFF" + whole, strings.ReplaceAll(whole, "\n", "\r\n"), strings.ReplaceAll(whole, "\n", " \n\t\n"), strings.ReplaceAll(whole, "\n", ""),
-			inUTF16(whole, binary.BigEndian), inUTF16("\uFEFF"+whole, binary.LittleEndian), "\n<!-- saved by a browser -->\n" + whole,
+			inUTF16("\uFEFF"+whole, binary.BigEndian), inUTF16("\uFEFF"+whole, binary.LittleEndian), "\n<!-- saved by a browser -->\n" + whole,
 			whole + page(other), whole + "\xff", whole[:strings.Index(whole, string(begin(genesisLabel)))], strings.Replace(whole, "e30=", "!", 1),
-			late(last), inUTF16("\uFEFF\uFEFF\uFEFF\uFEFF"+late(last), binary.LittleEndian),
+			late(last), inUTF16("\uFEFF"+late(last), binary.LittleEndian), inUTF16("\uFEFF"+whole, binary.LittleEndian) + "x",
 		},
 		readingOf(Parts{Receipt: sample.Receipt}): {page(Parts{Receipt: sample.Receipt}) + page(other)},
 		{Outcome: "damaged"}: {
 			whole[:100], whole[:strings.Index(whole, string(end(tlogLabel)))], strings.Replace(whole, "eyJu", "ey!u", 1),
 			strings.Replace(whole, "eyJu", "eyJ", 1), strings.Replace(whole, "=\n", "\n", 1), strings.Replace(whole, "eyJu", "ey\fJu", 1),
 		},
-		{Outcome: "unfit"}: {inUTF16(whole, binary.LittleEndian) + "x"},
-		{Outcome: "other"}: {"", "<html>", `{"data":"` + whole, "%PDF" + whole, late(last + 1), "\xff\xfe\x00\x00" + whole, strings.Repeat("x", 3*startBytes)},
+		{Outcome: "other"}: {"", "<html>", `{"data":"` + whole, "%PDF" + whole, late(last + 1), "\xff\xfe\x00\x00" + whole, inUTF16(whole, binary.LittleEndian), strings.Repeat("x", 3*startBytes)},
 	}
 }
 
@@ -179,7 +176,7 @@ func TestPagesReadTheSameFromAnyFile(t *testing.T) {
 		}
 		outcomes[got.Outcome]++
 	}
-	if min(outcomes["proof"], outcomes["damaged"], outcomes["unfit"], outcomes["other"]) < 30 {
+	if min(outcomes["proof"], outcomes["damaged"], outcomes["other"]) < 30 {
 		t.Errorf("want many files of each outcome, got %v", outcomes)
 	}
 }

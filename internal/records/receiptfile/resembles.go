@@ -2,7 +2,6 @@ package receiptfile
 
 import (
 	"bytes"
-	"io"
 	"regexp"
 
 	"github.com/lp2pnode/lp2pnode/internal/input"
@@ -22,13 +21,13 @@ var openings = []string{`{"finality":{`, `{"header":{"`, `{"format":"lp2p-`, `{}
 // Resembles reports whether a file that begins with head is a receipt of any kind, or what is left of one. That tells
 // a damaged receipt from a document that was never meant as one. An empty file counts as a receipt that was cut off.
 func Resembles(head []byte) bool {
-	text, err := io.ReadAll(input.NewReader(bytes.NewReader(head)))
+	text := input.Text(head)
 	if timestamp.Looks(head) || marks.Match(text) || marks.Match(head) {
 		return true
 	}
 	text = bytes.Join(bytes.Fields(text), nil)
 	for _, opening := range openings {
-		if err == nil && bytes.HasPrefix([]byte(opening), text) {
+		if bytes.HasPrefix([]byte(opening), text) {
 			return true
 		}
 	}

@@ -1,16 +1,17 @@
 package timestamp
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 // decodeText returns the bytes that a text in PEM, base64 or hex stands for. If the text is cut off or
 // has a wrong character, decodeText returns the bytes before that place, and whole is false.
 func decodeText(data []byte) (decoded []byte, whole bool) {
-	text := strings.Trim(narrow(data), " \t\r\n\x00")
+	text := strings.Trim(string(input.Text(data)), " \t\r\n\x00")
 	if body, found, ended := pemBody(text); found {
 		decoded, whole = decodeBase64(body)
 		return decoded, whole && ended
@@ -21,27 +22,6 @@ func decodeText(data []byte) (decoded []byte, whole bool) {
 		return decoded, err == nil
 	}
 	return decodeBase64(text)
-}
-
-// narrow drops a byte order mark. It takes the ASCII out of UTF-16, which PowerShell writes.
-func narrow(data []byte) string {
-	var low int // where the low byte of a character is
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		low = 1
-	default:
-		return strings.TrimPrefix(string(data), "\ufeff")
-	}
-	text := make([]byte, 0, len(data)/2)
-	for i := 2; i+1 < len(data); i += 2 {
-		if data[i+1-low] == 0 {
-			text = append(text, data[i+low])
-		} else {
-			text = append(text, '?')
-		}
-	}
-	return string(text)
 }
 
 // pemBody returns the base64 of the first PEM block that is no certificate. Tools disagree about the

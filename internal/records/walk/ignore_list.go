@@ -1,14 +1,13 @@
 package walk
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/stricttext"
 )
 
 // ignoreList is a list of patterns whose effect is checked.
@@ -41,7 +40,7 @@ func parseIgnoreList(path string, content []byte) *ignoreList {
 	if _, l.invalid = record.ParseIgnoreFile(content); l.invalid != nil {
 		return l
 	}
-	text, _ := input.ReadAll(bytes.NewReader(content), 2*record.MaxIgnoreBytes) // it has just been parsed
+	text, _ := stricttext.Text(content) // it has just been parsed
 	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.Trim(line, " \t\r"); line == "" || line[0] == '#' {
 			continue

@@ -132,11 +132,7 @@ func (f *File) Load(ctx context.Context, format record.Format, from chain.Addres
 // prepareEnd makes the file end with a whole line in UTF-8, and syncs it: a process that was killed
 // may have written a batch that is not on the disk yet.
 func (f *File) prepareEnd(ctx context.Context, cut bool) error {
-	var start [2]byte
-	if _, err := f.ReadAt(start[:], 0); err != nil {
-		return err
-	}
-	if isUTF16 := start[0] >= 0xfe || start[0] == 0 || start[1] == 0; isUTF16 {
+	if isUTF16 := len(LineEndOf(f.File)) > 1; isUTF16 {
 		if err := f.Rewrite(func(to io.Writer) error {
 			_, err := io.Copy(to, input.NewReader(f.Reader(ctx)))
 			return err
