@@ -46,11 +46,6 @@ func (h *handlers) template(_ context.Context, in *templateInput) (*output[canon
 	if code, why := h.node.NoExternalMining(); why != "" {
 		return nil, noTemplate(code, why)
 	}
-	return h.nextBlock(in)
-}
-
-// nextBlock asks the ledger for a template.
-func (h *handlers) nextBlock(in *templateInput) (*output[canonicalJSON[block]], error) {
 	b, err := h.node.Ledger().ExternalTemplate(in.Miner, in.Data)
 	switch {
 	case errors.Is(err, chain.ErrFuture):

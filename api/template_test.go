@@ -10,7 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/ending/endingtest"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 const (
@@ -122,19 +124,23 @@ func TestNodeThatMustNotProduceBlocksGivesNoTemplate(t *testing.T) {
 	t.Run("the chain has not begun", func(t *testing.T) {
 		cfg := toyConfig()
 		cfg.Now = func() time.Time { return time.UnixMilli(int64(cfg.Params.Timestamp)).Add(-time.Hour) }
+		wantNoTemplate(t, openNode(t, cfg), http.StatusServiceUnavailable, "future_tip", "waiting for the genesis time")
+	})
+	// The node has no complaint about such a tip, so it is the ledger that refuses the next block.
+	t.Run("the tip is as far ahead of the clock as it may be", func(t *testing.T) {
+		cfg := toyConfig()
+		tipTime := cfg.Params.Timestamp + 1000
+		cfg.Now = func() time.Time { return time.UnixMilli(int64(tipTime - cfg.Params.MaxAheadMS())) }
 		n := openNode(t, cfg)
-		wantNoTemplate(t, n, http.StatusServiceUnavailable, "future_tip", "waiting for the genesis time")
-
-		h := &handlers{node: n.Node}
-		_, err := h.nextBlock(&templateInput{Miner: testAddress}) // as if the clock were set back after that check
-		if p, ok := errors.AsType[*problem](err); !ok || p.Status != http.StatusServiceUnavailable || p.Code != "future_tip" {
-			t.Errorf("want future_tip, got %v", err)
-		}
+		n.grow(t, n.ledger.Tip(), "", 1)
+		wantNoTemplate(t, n, http.StatusServiceUnavailable, "future_tip", "the tip, block 1, has the timestamp")
 	})
 	t.Run("the ledger has ended", func(t *testing.T) {
-		if p := noTemplate(ending.Code, "the ledger has ended"); p.Status != http.StatusConflict || p.Code != ending.Code {
-			t.Errorf("want a conflict, got %+v", p)
-		}
+		cfg := endingtest.Config()
+		cfg.Params.Consensus = "pow"
+		n := nodetest.Start(t, cfg)
+		endingtest.End(t, n.Node)
+		wantNoTemplate(t, &testNode{n.Node, n.Ledger()}, http.StatusConflict, ending.Code, "have ended this ledger")
 	})
 }
 
