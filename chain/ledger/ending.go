@@ -35,8 +35,8 @@ func (e endedError) Error() string { return e.ended.Error() }
 
 func (e endedError) Unwrap() []error { return []error{e.ended, e.kind} }
 
-// refuseBlocks returns nil unless the ledger has ended. Its error is one of policy, because a node of an earlier release
-// goes on making blocks, which are valid.
+// refuseBlocks returns nil unless the ledger has ended. Its error is one of policy, because the blocks are valid: their
+// sender may not have the last decision yet, or may have adopted a recovery that reopens the ledger.
 func (l *Ledger) refuseBlocks() error {
 	if err := ending.Err(l); err != nil {
 		return endedError{err, chain.ErrPolicy}
@@ -53,11 +53,13 @@ func (l *Ledger) refuseTransactions() error {
 	return nil
 }
 
-// trimStep is how many blocks trimToEnd reverts in one batch. An earlier release adds one every few seconds.
+// trimStep is how many blocks trimToEnd reverts in one batch. A store can have very many above the end, because
+// the releases that did not know the end added one every few seconds.
 const trimStep = 1000
 
-// trimToEnd removes what a store has above the end, after an earlier release or a crash. It does nothing unless the
-// ledger has ended. After a crash between its batches, the next start continues. Nobody else may use the ledger.
+// trimToEnd removes what a store has above the end, after a crash or from a release that did not know the end.
+// It does nothing unless the ledger has ended. After a crash between its batches, the next start continues. Nobody else
+// may use the ledger.
 func (l *Ledger) trimToEnd() error {
 	if !ending.Holds(l) {
 		return nil
@@ -78,7 +80,8 @@ func (p *Transactions) dropAll() error {
 	return p.deleteRows(p.unsaved.forget(p.pool.DropAll()...)...)
 }
 
-// errImportEnded stops an import at the end of the ledger. The export of an earlier release has more blocks.
+// errImportEnded stops an import at the end of the ledger. An export has more blocks if it comes from a release
+// that did not know the end.
 var errImportEnded = errors.New("the import has reached the last block")
 
 // passEnd is called before an import adds blocks. If the ledger has ended, only a recovery that follows in the export can

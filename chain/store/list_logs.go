@@ -9,17 +9,15 @@ import (
 // The log rows repeat the entries of the list rows that are about logs, so that an audit reads no other
 // records. Batches and links have separate rows, because an audit needs the links of all times.
 //
-// They have the form of list rows, at heights that no chain reaches. Release c6288a6 takes a row that it
-// does not know for damage, but it first removes all list rows above the tip, whenever it opens a store
-// for writing or checks a copy. So it can restore a backup that has them, and run on such a store.
+// They have the form of list rows, at heights that no chain reaches. That is part of the stored format:
+// existing stores have these rows, and release 1eabb04d reads them after a rollback.
 
 // logsListedKey is to the log rows what listedKey is to the list. They need a key of their own, because
-// some earlier releases move listedKey, and know no log rows. It sorts before the log rows, so it is gone
-// even if their removal is interrupted.
+// a store from a release without log rows has a complete list, but lacks some or all of these rows.
 var logsListedKey = []byte{listRow, 'a', 0, 0, 0, 0, 0, 0, 0}
 
-// logsListedPrefix precedes the hash in the value of logsListedKey, and makes it the subject of the only
-// entry of a list row.
+// logsListedPrefix precedes the hash in the value of logsListedKey, which is therefore stored as the
+// subject of the only entry of a list row.
 var logsListedPrefix = []byte{0, 0, 0, 0, 0, 0, 0, 0, hashSize}
 
 // logHeightMask removes the kind from the height in the key of a log row.

@@ -70,30 +70,3 @@ func TestOtherRecordsCostAnAuditNothing(t *testing.T) {
 		t.Errorf("got %d mentions after reading %d bytes", found, mentions.read)
 	}
 }
-
-// Release c6288a6 verifies a backup, and a restored one, after it has done what this test does.
-func TestTheReleaseBeforeRemovesExactlyTheLogRows(t *testing.T) {
-	c := newToy(t, "toy")
-	u := unchecked{store: open(t, vfs.NewMem(), c.rules), state: c.genesis.state}
-	u.add(t, c.address(0), toyStart, toyBatch, "invoice")
-	u.add(t, c.address(0), toyBatch)
-	var removed []row
-	for list, err := range (view{u.store.db, c.rules}).rows(numberKey(listRow, u.state.Tip.Height+1), after(listRow), false) {
-		succeed(t, err)
-		removed, err = appendListRows(removed, row{slices.Clone(list.key), slices.Clone(list.value)})
-		succeed(t, err)
-	}
-	var keys [][]byte
-	for _, r := range rows(t, u.store) {
-		isRemoved := slices.ContainsFunc(removed, func(other row) bool { return slices.Equal(other.key, r.key) })
-		if isRemoved != slices.Equal(partOfList(r.key), logsListedKey) {
-			t.Errorf("%s: removed is %t", rowName(r.key), isRemoved)
-		}
-		if isRemoved {
-			keys = append(keys, r.key)
-		}
-	}
-	if len(keys) != 4 || !slices.Equal(keys[0], logsListedKey) {
-		t.Errorf("want the mark and then three rows, got %x", keys)
-	}
-}

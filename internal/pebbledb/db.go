@@ -31,7 +31,8 @@ import (
 )
 
 // format is the format of Pebble's files that all releases write. Pebble raises a database to this
-// format when it opens it, and older releases cannot read a higher one.
+// format when it opens it, and cannot lower it again. A higher one could therefore prevent a rollback to
+// the last release, which has to know the format first.
 const format = pebble.FormatValueSeparation
 
 // Options of Open.

@@ -34,7 +34,7 @@ type trust struct {
 // MaySync reports whether the node may fetch the chain of a peer. It never blocks.
 func (f *Finalizer) MaySync(id peer.ID) bool {
 	if ending.Holds(f.ledger) {
-		return false // A peer of an earlier release has more blocks, which can never become final.
+		return false // A peer that has reopened the ledger has more blocks, which this node would fetch only to refuse them.
 	}
 	source := f.trust.source.Load()
 	return !f.trust.pending.Load() || source != nil && *source == id
