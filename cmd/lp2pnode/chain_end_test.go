@@ -76,7 +76,7 @@ func TestValidatorsEndTheirLedger(t *testing.T) {
 	d.want("validator list", exitSuccess, "keyless validator.*have ended the ledger with block")
 	d.want("doctor", exitSuccess, "ledger +ok +the validators have ended this ledger")
 	d.want("verify @before.json --current --genesis "+d.node.Path()+"/genesis.json", exitSuccess, "VALID")
-	d.want("validator recover --validator "+d.node.ID()+" --out @recovery.json", exitFailure, "a recovery needs a later block")
+	d.want("validator recover --validator "+d.node.ID()+" --out @recovery.json", exitFailure, "if their keys were stolen, stop the node and add --reopen")
 
 	late := d.node.Rules().Sign(chain.Transaction{Data: "too late"}, endingtest.Key.Seed())
 	_, err := node.Submit(t.Context(), late)

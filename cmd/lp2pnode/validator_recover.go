@@ -20,10 +20,10 @@ import (
 func newValidatorRecover(c *cli) *cobra.Command {
 	var remaining []string
 	var out string
-	var check, clock bool
+	var check, clock, reopen bool
 	cmd := &cobra.Command{
 		Use:   "recover [FILE]",
-		Short: "Recover from a permanent loss of quorum, or from a wrong clock.",
+		Short: "Recover from a permanent loss of quorum, a wrong clock or a forged end.",
 		Long: `Resume a chain that can no longer finalize blocks. One operator creates a recovery file, and the
 others compare its hash, which --check shows. Each operator then stops their node, runs this command
 with the same file, and restarts the node.
@@ -33,13 +33,18 @@ If a third of the voting power is permanently lost, create the file while the no
 
 If blocks dated in the future have been finalized, correct all clocks, stop one validator, and
 create the file on that machine with --clock and --out. The recovery discards those blocks, and
-includes their records in new ones.`,
+includes their records in new ones.
+
+If somebody has ended the ledger with stolen keys, stop one validator, and create the file on that
+machine with --reopen and --out. Name each validator whose key is safe with --validator.`,
 		Example: "  lp2pnode validator recover --validator 12D3KooW… --validator 12D3KooW… --out recovery.json\n" +
 			"  lp2pnode validator recover --clock --out recovery.jsonl --data-dir ~/union\n" +
+			"  lp2pnode validator recover --reopen --validator 12D3KooW… --out recovery.jsonl --data-dir ~/union\n" +
 			"  lp2pnode validator recover recovery.json --check\n  lp2pnode validator recover recovery.json --data-dir ~/union",
 	}
 	cmd.Flags().StringSliceVar(&remaining, "validator", nil, "Keep this validator, given as `ADDRESS[=POWER]`. You can repeat this flag.")
 	cmd.Flags().BoolVar(&clock, "clock", false, "Replace the blocks that are ahead of this machine's clock.")
+	cmd.Flags().BoolVar(&reopen, "reopen", false, "Continue a ledger whose end was forged.")
 	cmd.Flags().StringVar(&out, "out", "", "Write the recovery to this new `FILE`.")
 	cmd.Flags().BoolVar(&check, "check", false, "Show the file's hash and content without changing anything.")
 	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
@@ -47,6 +52,10 @@ includes their records in new ones.`,
 		switch {
 		case makes == (len(args) > 0), makes != (gone || clock), gone && clock, makes && check:
 			return usagef("want either FILE, or --validator and --out, or --clock and --out; see lp2pnode validator recover --help")
+		case reopen && !gone:
+			return usagef("--reopen creates a file, so it needs --validator and --out; see lp2pnode validator recover --help")
+		case reopen:
+			return makeReopeningRecovery(ctx, c, remaining, out)
 		case clock:
 			return makeClockRecovery(ctx, c, out)
 		case gone:
@@ -92,7 +101,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	f, err := recovery.AtTip(chain.Cursor{Height: status.Height, Hash: status.Tip}, state.Final, state.Decision, validators, bonds)
 	switch {
 	case status.Ended != nil:
-		return fmt.Errorf(`the validators have ended the ledger with block %d, and a recovery needs a later block: see "If the end was forged" in lp2pnode help recovery`, status.Ended.Height)
+		return fmt.Errorf(`the validators have ended the ledger with block %d: if their keys were stolen, stop the node and add --reopen; see "If the end was forged" in lp2pnode help recovery`, status.Ended.Height)
 	case errors.Is(err, recovery.ErrTipIsFinal) && time.Until(time.UnixMilli(int64(status.TipTimestamp))) > time.Minute:
 		return fmt.Errorf("block %d, the tip, is final and ahead of this clock: that needs another recovery first; see --clock in lp2pnode validator recover --help", status.Height)
 	case errors.Is(err, recovery.ErrTipIsFinal):
@@ -110,11 +119,30 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 
 // makeClockRecovery writes the file with which operators replace the blocks from the future.
 func makeClockRecovery(ctx context.Context, c *cli, path string) error {
+	return makeRecoveryWithBlocks(c, path, func(d *node.Directory, waits func(time.Time)) ([]byte, error) {
+		return d.MakeClockRecovery(ctx, waits)
+	})
+}
+
+// makeReopeningRecovery writes the file with which operators continue an ended ledger.
+func makeReopeningRecovery(ctx context.Context, c *cli, remaining []string, path string) error {
+	validators, err := parseValidators(remaining)
+	if err != nil {
+		return usagef("--validator: %w", err)
+	}
+	return makeRecoveryWithBlocks(c, path, func(d *node.Directory, waits func(time.Time)) ([]byte, error) {
+		return d.MakeReopeningRecovery(ctx, validators, waits)
+	})
+}
+
+// makeRecoveryWithBlocks creates a file from the data directory of a stopped node, checks that the node could adopt it, and
+// writes it to path.
+func makeRecoveryWithBlocks(c *cli, path string, create func(d *node.Directory, waits func(until time.Time)) ([]byte, error)) error {
 	if err := safefile.Check(path); err != nil {
 		return err
 	}
 	return c.editRepairedDirectory(node.ReadOnly, func(d *node.Directory) error {
-		raw, err := d.MakeClockRecovery(ctx, func(until time.Time) {
+		raw, err := create(d, func(until time.Time) {
 			fmt.Fprintf(c.err, "waiting until about %s: this validator needs one slot for each new block\n", recovery.TimeText(until))
 		})
 		if err != nil {
@@ -151,7 +179,7 @@ func writeRecovery(c *cli, f *recovery.File, path, dir string) error {
 // recoveryText says what a recovery does.
 func recoveryText(f *recovery.File) string {
 	switch {
-	case len(f.Blocks) > 0:
+	case f.ReplacesBlocks():
 		return fmt.Sprintf("all blocks after block %d are given up, and new blocks up to block %d have their records", f.Kept(), f.Height)
 	case len(f.Validators) == 1:
 		return fmt.Sprintf("after block %d, 1 validator finalizes blocks", f.Height)
@@ -187,13 +215,16 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 		if err := confirmLosses(ctx, c, a); err != nil {
 			return err
 		}
+		if err := confirmReopening(ctx, c, a, d.Ledger().Final().Height); err != nil {
+			return err
+		}
 		return a.Apply()
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.out.printf("adopted recovery %s: %s\nStart the node again. If it is a validator that has lost its disk, and this recovery was created after that loss, first run lp2pnode validator resume.\n", f.Hash(), recoveryText(f))
-	if len(f.Blocks) > 0 {
+	if f.ReplacesBlocks() {
 		c.out.printf("Receipts that lead to a block after block %d are out of date: get new ones with lp2pnode receipt ID.\n"+
 			"If an application has applied such a block, remove its directory. It then builds its state again.\n", f.Kept())
 	}
@@ -221,10 +252,24 @@ func confirmLosses(ctx context.Context, c *cli, a *recovery.Adoption) error {
 	if a.From.Before(time.Now()) {
 		fmt.Fprintln(c.err, "warning: not all of these blocks are ahead of this clock; if the file was made with a clock that was behind, nobody should adopt it")
 	}
+	return confirmAdoption(ctx, c, "Is this clock right, and do all operators adopt this file?")
+}
+
+// confirmReopening warns before a ledger is reopened that has ended with the block at a height. In a terminal, it asks.
+func confirmReopening(ctx context.Context, c *cli, a *recovery.Adoption, last uint64) error {
+	if !a.Reopens {
+		return nil
+	}
+	fmt.Fprintf(c.err, "warning: this reopens the ledger, which has ended with block %d\n", last)
+	return confirmAdoption(ctx, c, "Was that end forged, and do all operators adopt this file?")
+}
+
+// confirmAdoption asks a question in a terminal, and returns an error unless the answer is yes.
+func confirmAdoption(ctx context.Context, c *cli, question string) error {
 	if !c.canAsk() {
 		return nil
 	}
-	yes, err := c.confirm(ctx, "Is this clock right, and do all operators adopt this file?")
+	yes, err := c.confirm(ctx, question)
 	if err == nil && !yes {
 		err = errors.New("nothing was changed")
 	}

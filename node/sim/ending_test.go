@@ -127,7 +127,12 @@ func (s *Sim) requireAllReceipts(nodes []*Node) {
 // requireGoingOn requires that a new record becomes final at the running nodes, and that none counts the ledger as ended.
 func (s *Sim) requireGoingOn() {
 	s.t.Helper()
-	running := s.Running()
+	s.requireGoingOnAt(s.Running())
+}
+
+// requireGoingOnAt is requireGoingOn for some of the running nodes.
+func (s *Sim) requireGoingOnAt(running []*Node) {
+	s.t.Helper()
 	id := s.Record(running[0].Index)
 	for _, n := range running {
 		s.await(fmt.Sprint("a final record at ", n), 2*time.Minute, func() bool {

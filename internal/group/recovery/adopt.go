@@ -21,6 +21,7 @@ type Adoption struct {
 	GivenUp  uint64       // how many final blocks the directory gives up
 	From, To time.Time    // the timestamps of the first and the last of them
 	Waiting  []chain.Hash // the transactions of the best chain that the file lacks; they go to the pool
+	Reopens  bool         // the directory's ledger has ended, and goes on with the file
 
 	dir      Directory
 	recovery chain.Recovery
@@ -34,6 +35,7 @@ func Prepare(d Directory, f *File, now time.Time) (*Adoption, error) {
 	if adopted, ok := l.Rules().Recoveries[f.Block]; ok && adopted.Hash() == f.Hash() && l.Final().Seq >= f.Seq {
 		return a, nil
 	}
+	a.Reopens = reopens(l, &f.Recovery)
 	if len(f.Blocks) == 0 {
 		return a, checkComplete(l, f)
 	}

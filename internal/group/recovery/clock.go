@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/miner"
 )
 
-// Producer makes the blocks that replace those from the future.
+// Producer makes the blocks of a file.
 type Producer struct {
 	Address chain.Address
 	Sealer  miner.Sealer
@@ -69,7 +69,7 @@ func ReplaceFuture(ctx context.Context, l *ledger.Ledger, p Producer) (*File, er
 type replacer struct {
 	*branch
 	Producer
-	old   chain.Header // the tip of the best chain
+	old   chain.Header // the last block whose transactions are repeated
 	last  uint64       // the height of the last new block
 	after uint64       // where validators take turns, the new blocks begin after this time, in Unix ms
 }

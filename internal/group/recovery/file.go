@@ -2,8 +2,9 @@
 // validators can make no block final any more (protocol §12.9).
 //
 // If validators are gone, AtTip names those that remain. If blocks from the future have become final,
-// ReplaceFuture makes a branch with the same transactions. Making a file changes nothing. Every node
-// then adopts it with Prepare and Adoption.Apply.
+// ReplaceFuture makes a branch with the same transactions. If the ledger has ended, Reopen adds a block
+// after the last one. Making a file changes nothing. Every node then adopts it with Prepare and
+// Adoption.Apply.
 package recovery
 
 import (
@@ -23,8 +24,8 @@ import (
 // maxFileBytes limits a file. Its blocks are held in memory, as in any reorg.
 const maxFileBytes = 1<<31 - 1
 
-// File is a recovery. If that gives up final blocks, its line is followed by the blocks that replace
-// them, one on each line. They end with the block of the recovery, so its hash covers them.
+// File is a recovery. If that gives up final blocks or reopens a ledger, its line is followed by new
+// blocks, one on each line. They end with the block of the recovery, so its hash covers them.
 type File struct {
 	chain.Recovery
 	Blocks [][]byte // the lowest first; Prepare checks them
@@ -81,6 +82,10 @@ func (f *File) Encode() ([]byte, error) {
 
 // Kept returns the height of the last block that the blocks of the file do not replace.
 func (f *File) Kept() uint64 { return f.Height - uint64(len(f.Blocks)) }
+
+// ReplacesBlocks reports whether the file has a branch as ReplaceFuture makes it. Such a branch has at least two
+// blocks, whereas Reopen adds only one.
+func (f *File) ReplacesBlocks() bool { return len(f.Blocks) > 1 }
 
 // ErrTipIsFinal means that there is no block at which the validators could be replaced.
 var ErrTipIsFinal = errors.New("the tip is final")
