@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"strings"
@@ -39,9 +40,9 @@ func withDirectory(t *testing.T, cfg node.Config, access node.Access, use func(*
 	return errors.Join(use(d), d.Close())
 }
 
-func reopening(t *testing.T, cfg node.Config, validators chain.Validators) (f *recovery.File, err error) {
+func reopening(ctx context.Context, t *testing.T, cfg node.Config, validators chain.Validators) (f *recovery.File, err error) {
 	err = withDirectory(t, cfg, node.ReadOnly, func(d *node.Directory) error {
-		raw, err := d.MakeReopeningRecovery(t.Context(), validators, func(time.Time) {})
+		raw, err := d.MakeReopeningRecovery(ctx, validators, func(time.Time) {})
 		if err == nil {
 			f, err = recovery.Parse(raw)
 		}
@@ -52,7 +53,7 @@ func reopening(t *testing.T, cfg node.Config, validators chain.Validators) (f *r
 
 func TestLedgerIsReopenedOnlyByAdoptingTheFile(t *testing.T) {
 	cfg := stoppedValidator(t, true)
-	f, err := reopening(t, cfg, own)
+	f, err := reopening(t.Context(), t, cfg, own)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,6 +86,8 @@ func TestReopeningIsRefusedWithItsReason(t *testing.T) {
 	slow.Now = func() time.Time { return time.Now().Add(-time.Hour) }
 	withKeyless := maps.Clone(own)
 	withKeyless[ending.Address] = 1
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // A refusal comes before any wait for a slot.
 	for _, c := range []struct {
 		cfg        node.Config
 		validators chain.Validators
@@ -94,7 +97,7 @@ func TestReopeningIsRefusedWithItsReason(t *testing.T) {
 		{ended, withKeyless, "is the keyless validator"},
 		{slow, own, "is ahead of this clock"},
 	} {
-		if _, err := reopening(t, c.cfg, c.validators); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := reopening(ctx, t, c.cfg, c.validators); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("want %q, got %v", c.want, err)
 		}
 	}
