@@ -106,7 +106,7 @@ func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
 // withAPI adds the flags of commands that ask a running node.
 func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
 	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
-	c.withNodeList(cmd)
+	cmd.Flags().Lookup("api").Usage = usageOfAPI
 	return c.withJSON(withPurpose(cmd, toAsk))
 }
 

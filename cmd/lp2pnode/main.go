@@ -134,13 +134,17 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
-	root.PersistentPreRun = func(cmd *cobra.Command, args []string) {
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		processOf(cmd.Context()).startService(serviceKindOf(cmd)) // before anything is printed
 		hasLog := cmd.Flags().Lookup("log-format") != nil         // newLogger warns in the format of the log
 		if warning := c.env.timeZoneWarning(); warning != "" && !hasLog {
 			fmt.Fprintln(c.err, "warning:", warning)
 		}
+		if err := c.refuseRepeatedAPI(cmd); err != nil {
+			return err
+		}
 		c.locateCommand(cmd, args)
+		return nil
 	}
 	c.settings.addFlags(withPurpose(root, toStart).Flags())
 	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")

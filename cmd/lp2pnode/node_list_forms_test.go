@@ -1,16 +1,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/internal/apilist"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -32,8 +32,7 @@ func TestListOfNodesHasTheFormsOfEveryList(t *testing.T) {
 	env := []string{"LP2P_DATA_DIR=" + t.TempDir()}
 	for _, pair := range [][2]string{{up, down}, {down, strings.TrimPrefix(up, "http://")}, {up, "anna:secret@" + down}} {
 		for _, flags := range [][]string{
-			{"--api", pair[0], "--api", pair[1]},
-			{"--api", "off", "--api", pair[0], "--api", pair[1], "--api", pair[0]},
+			{"--api", apilist.Join(pair[:])},
 			{"--config", writeConfig(t, "api = [%q, %q]", pair[0], pair[1])},
 		} {
 			if code, _, stderr := execute(t, env, append([]string{"records"}, flags...)...); code != exitSuccess {
@@ -46,20 +45,43 @@ func TestListOfNodesHasTheFormsOfEveryList(t *testing.T) {
 			t.Errorf("%q: %s", list, stderr)
 		}
 	}
-	d.want("status --api "+down+" --api "+up, exitSuccess, "genesis")
 }
 
-func TestOnlyCommandsForSeveralNodesCollectARepeatedFlag(t *testing.T) {
+func TestRepeatedAPIFlagIsRefusedBeforeAnyRequest(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("a node has got %s", r.URL) }))
+	defer server.Close()
+	a, b := server.URL+"/a", server.URL+"/b"
+	both := " --api " + a + " --api " + b
+	list := "as the list --api " + shellQuote(a+","+b) + "\n"
+	one := "one of the addresses " + shellQuote(a+","+b)
 	for line, want := range map[string]string{
-		"serve": "a:1,b:2", "record": "a:1,b:2", "verify": "a:1,b:2", "run": "b:2", "doctor": "b:2", "status": "b:2", "ban list": "b:2", "expel": "b:2", "validator withdraw": "b:2",
+		"record --text drill" + both:                               list,
+		"serve" + both:                                             list,
+		"verify receipt.json --api off" + both:                     list,
+		"records --api " + a + "," + b + " --api " + b:             list,
+		"records --api " + a + " --api " + a:                       "pass it only once",
+		"records" + both + " --api http://anna:secret@127.0.0.1:1": b + ",http://",
+		"status" + both:                                            one,
+		"ban list" + both:                                          one,
 	} {
-		c := newCLI(nil, nil, nil, nil)
-		cmd, _, err := newRoot(c).Find(strings.Fields(line))
-		if err != nil {
-			t.Fatal(err)
+		code, _, stderr := execute(t, []string{"XDG_DATA_HOME=" + t.TempDir(), "LP2P_TOKEN=one"}, strings.Fields(line)...)
+		if code != exitUsage || !strings.Contains(stderr, want) || strings.Contains(stderr, "secret") {
+			t.Errorf("%s: want %q, got status %d and %s", line, want, code, stderr)
 		}
-		if err := cmd.ParseFlags([]string{"--api", "a:1", "--api", "b:2"}); err != nil || *c.settings.flags["api"].given != want {
-			t.Errorf("%s: want %s, got %s, %v", line, want, *c.settings.flags["api"].given, err)
+	}
+}
+
+func TestLastAPIFlagIsWhereANodeListens(t *testing.T) {
+	env := []string{"XDG_DATA_HOME=" + t.TempDir()}
+	code, stdout, stderr := execute(t, env, "config", "--api", "127.0.0.1:1", "--api", "127.0.0.1:2")
+	if code != exitSuccess || !strings.Contains(stdout, `"127.0.0.1:2"`) {
+		t.Errorf("got status %d and %s%s", code, stdout, stderr)
+	}
+	for _, name := range []string{"run", "found", "join", "doctor"} {
+		c := newCLI(env, nil, nil, nil)
+		cmd, _, _ := newRoot(c).Find([]string{name})
+		if err := errors.Join(cmd.ParseFlags([]string{"--api", "127.0.0.1:1", "--api", "off"}), c.refuseRepeatedAPI(cmd)); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
@@ -99,45 +121,6 @@ func TestConfigShowsTheAddressesOfClientsWithoutPasswords(t *testing.T) {
 			if code != exitSuccess || !strings.Contains(stdout, " "+want+" ") || strings.Contains(stdout+stderr, "secret") {
 				t.Errorf("%q: want %s, got status %d and %s%s", given, want, code, stdout, stderr)
 			}
-		}
-	}
-}
-
-func TestRepeatedFlagWithASingleTokenMeansTheLastAddress(t *testing.T) {
-	var mu sync.Mutex
-	var sent []string // the address and the token of each request
-	serve := func() string {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			mu.Lock()
-			defer mu.Unlock()
-			sent = append(sent, r.Host+" "+r.Header.Get("Authorization"))
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusUnauthorized)
-			fmt.Fprint(w, `{"status":401,"code":"token_needed"}`)
-		}))
-		t.Cleanup(server.Close)
-		return server.Listener.Addr().String()
-	}
-	first, last := serve(), serve()
-	repeated := " --api " + first + " --api " + last
-	for _, test := range []struct{ env, flags, token string }{
-		{"LP2P_TOKEN=one", repeated, "one"},
-		{"LP2P_TOKEN=one", " --api " + last + repeated, "one"},
-		{"LP2P_TOKEN=one", " --api " + first + "," + last + " --api " + last, "one"},
-		{"LP2P_TOKEN=one,two LP2P_API=" + last + "," + first, repeated, "one"},
-		{"LP2P_TOKEN=one", " --api " + first + "," + last, ""},
-	} {
-		env := append(strings.Fields(test.env), "LP2P_DATA_DIR="+t.TempDir())
-		code, _, stderr := execute(t, env, strings.Fields("records"+test.flags)...)
-		mu.Lock()
-		got := slices.Compact(sent)
-		sent = nil
-		mu.Unlock()
-		if test.token == "" && (code != exitUsage || len(got) > 0) {
-			t.Errorf("%+v: want a usage error, got status %d and the requests %q", test, code, got)
-		}
-		if test.token != "" && !slices.Equal(got, []string{last + " ", last + " Bearer " + test.token}) {
-			t.Errorf("%+v: want requests only to %s, got %q and %s", test, last, got, stderr)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func newServe(c *cli) *cobra.Command {
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")
 	c.withSettings(withPurpose(cmd, toSign), func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
-	c.withNodeList(cmd)
+	cmd.Flags().Lookup("api").Usage = usageOfAPI
 	flags.Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
 	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	flags.StringVar(&s.sender.fee, "fee", "", "Pay a fee of `AMOUNT` coins for each record. The default is the lowest fee that the node accepts.")

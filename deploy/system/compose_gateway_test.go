@@ -27,7 +27,7 @@ func TestComposeChecksTheGatewayItself(t *testing.T) {
 	c := consortiumOf(t, "lp2pnode", 0)
 	nodes := c.start(t, "", "--reach=false").nodes
 	list := nodes[0].API.URL() + "," + nodes[1].API.URL()
-	gateway := startServe(t, importKey(t, c.writers[0]), "--api", nodes[0].API.URL(), "--api", nodes[1].API.URL())
+	gateway := startServe(t, importKey(t, c.writers[0]), "--api", nodes[0].API.URL()+","+nodes[1].API.URL())
 	args := strings.Fields(strings.NewReplacer(",", "", `"`, "", "127.0.0.1:9474", gateway.host).Replace(string(found[1])))
 	isHealthy := func() bool {
 		check := exec.Command("lp2pnode", args...)

@@ -60,7 +60,7 @@ func runRecord(ctx context.Context, p *process, args ...string) (listed []listed
 		return nil, "the node is starting"
 	}
 	var errs bytes.Buffer
-	if !slices.Contains(args, "--api") { // Two flags would be a list of nodes.
+	if !slices.Contains(args, "--api") { // A second flag would be refused.
 		args = append([]string{"--api", holder.API}, args...)
 	}
 	cmd := exec.CommandContext(ctx, "lp2pnode", append([]string{"record", "--wait", "--json"}, args...)...)
