@@ -173,9 +173,6 @@ func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command
 // withAdmin is withNode for commands that need the node's token.
 func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
-		if err := c.options.requireOwnNode(); err != nil {
-			return err
-		}
 		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}

@@ -3,10 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"sync"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // What a command needs a data directory or a node for.
@@ -168,23 +166,21 @@ func (o *options) client(ctx context.Context) (*client.Client, error) {
 	if err := o.location.checkNode(); err != nil {
 		return nil, err
 	}
+	address := cmp.Or(o.location.nodeAPI(), mapAddresses(addr.text, reachable))
 	if o.namesOnlyDirectory() {
 		if holder, err := store.ReadHolder(vfs.Default, dir); err == nil && holder.API != "" {
 			return o.clientOfDirectory(ctx, holder.API)
 		}
-		// A directory without a chain has only keys, which any node can serve.
-		_, err := os.Stat(dir)
-		if found, _ := store.Exists(dir, vfs.Default); o.isFlag("data-dir") && (found || errors.Is(err, fs.ErrNotExist)) {
+		if isOfNode(dir) {
+			return o.clientOfStartingNode(ctx, address)
+		}
+		if !exists(keysIn(dir).Dir()) { // A directory that has only keys is that of a writer, which any node can serve.
 			return nil, errNoNode(dir)
 		}
 	}
 	o.location.sayChain()
-	address := cmp.Or(o.location.nodeAPI(), mapAddresses(addr.text, reachable))
 	if err := o.env.checkTokens(address); err != nil {
 		return nil, err
-	}
-	if o.namesOnlyDirectory() {
-		return o.clientOfDirectory(ctx, address)
 	}
 	api := o.clientAt(address)
 	if o.genesisFile != "" {
@@ -205,24 +201,63 @@ func (o *options) chainOfDirectory() (_ localChain, isRequired bool) {
 	return own, own.Genesis != chain.Hash{} && !own.IsTrial
 }
 
-// clientOfDirectory is clientAt for an address that the user has not given, and that stands for the node of the data
-// directory. It fails if a node of another chain answers there, which may have taken the port since the directory's node
-// stopped or crashed. A writer checks that again before it signs, because it may wait for a node that answers only later.
+// isOfNode reports whether a node has used a data directory, or is about to. A starting node writes its token first.
+func isOfNode(dir string) bool {
+	return hasChain(dir) || exists(filepath.Join(dir, datadir.NodeKeyName)) || exists(filepath.Join(dir, tokenName))
+}
+
+// clientOfDirectory is clientAt for the address in node.json. It fails if another node answers there, which may have taken
+// the port since the directory's node crashed. A writer checks the chain again before it signs, because it may wait for a
+// node that answers only later.
 func (o *options) clientOfDirectory(ctx context.Context, address string) (*client.Client, error) {
-	own, isRequired := o.chainOfDirectory()
-	if !isRequired {
+	if !o.namesOnlyDirectory() {
 		return o.clientAt(address), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	api := o.quietClientAt(address) // It sends a token only after status 401.
-	stop := o.warnings.explainWait(ctx, api)
-	status, err := api.Status(ctx)
-	stop()
-	if err == nil && status.Genesis != own.Genesis {
-		return nil, errOtherChain(own.Dir, api, status.ChainID)
+	status, err := o.awaitStatus(ctx, api)
+	if err != nil {
+		return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
 	}
-	return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
+	return o.clientIfOwn(api, status)
+}
+
+// clientOfStartingNode is for a directory whose node is stopped, or has not written node.json yet. A starting node holds
+// requests until it has written that file, so the answer at the default address shows which it is.
+func (o *options) clientOfStartingNode(ctx context.Context, address string) (*client.Client, error) {
+	api := client.New(address) // It has no token, because the node may be another one.
+	status, err := o.awaitStatus(ctx, api)
+	if err == nil {
+		return o.clientIfOwn(api, status)
+	}
+	if holder, err := store.ReadHolder(vfs.Default, o.node.DataDir); err == nil && holder.API != "" {
+		return o.clientOfDirectory(ctx, holder.API)
+	}
+	if ctx.Err() != nil || client.CodeOf(err) == client.CodeTimeout {
+		return nil, err
+	}
+	return nil, errNoNode(o.node.DataDir)
+}
+
+func (o *options) awaitStatus(ctx context.Context, api *client.Client) (*client.Status, error) {
+	stop := o.warnings.explainWait(ctx, api)
+	defer stop()
+	return api.Status(ctx)
+}
+
+// clientIfOwn returns a client of the node that has sent a status, if the data directory names that node as its user.
+// A node in a container has another path for its directory, so the time of its start identifies it.
+func (o *options) clientIfOwn(api *client.Client, status *client.Status) (*client.Client, error) {
+	dir := o.node.DataDir
+	if own, isRequired := o.chainOfDirectory(); isRequired && status.Genesis != own.Genesis {
+		return nil, errOtherChain(dir, api, status.ChainID)
+	}
+	holder, err := store.ReadHolder(vfs.Default, dir) // The node may have started while the request waited.
+	if err != nil || holder.API == "" || !holder.Started.Equal(status.Started) {
+		return nil, fmt.Errorf("%w; the node at %s is another one", errNoNode(dir), api.Redacted())
+	}
+	return o.clientAt(holder.API), nil
 }
 
 func errOtherChain(dir string, api *client.Client, chainID string) error {
@@ -231,18 +266,4 @@ func errOtherChain(dir string, api *client.Client, chainID string) error {
 
 func errNoNode(dir string) error {
 	return fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s (first stop it if it runs with --api off), or name another node with --api", shellQuote(dir))
-}
-
-// requireOwnNode keeps a command from acting in the name of another node, if --data-dir names one
-// that has never run, but has a key or the token that a starting node writes first.
-func (o *options) requireOwnNode() error {
-	dir := o.node.DataDir
-	isOfNode := exists(filepath.Join(dir, "node.key")) || exists(filepath.Join(dir, tokenName))
-	if !isOfNode || o.given("api") || !o.isFlag("data-dir") {
-		return nil
-	}
-	if _, err := store.ReadHolder(vfs.Default, dir); err != nil {
-		return errNoNode(dir)
-	}
-	return nil
 }

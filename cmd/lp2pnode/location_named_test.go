@@ -225,7 +225,7 @@ func TestWriterThatHasWaitedChecksTheChainOfItsNode(t *testing.T) {
 	}
 }
 
-func TestNamedDirectoryAcceptsOnlyNodesOfItsChain(t *testing.T) {
+func TestNamedDirectoryAcceptsOnlyItsOwnNode(t *testing.T) {
 	for _, auth := range []api.Auth{api.AuthAuto, api.AuthToken} {
 		other := newWatchedNode(t, chainNamed("other"), auth)
 		crashed := crashedDirectory(t, chainNamed("union"), other.url)
@@ -235,23 +235,39 @@ func TestNamedDirectoryAcceptsOnlyNodesOfItsChain(t *testing.T) {
 			write(t, path, text)
 			return "LP2P_CONFIG=" + path
 		}
+		having := func(keys string, files ...string) []string {
+			dir := t.TempDir()
+			if err := os.Mkdir(filepath.Join(dir, keys), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			for _, name := range files {
+				write(t, filepath.Join(dir, name), "")
+			}
+			return []string{"LP2P_DATA_DIR=" + dir}
+		}
 		for name, row := range map[string]struct {
 			env, flags []string
 			isRefused  bool
 		}{
-			"a flag":                      {flags: []string{"--data-dir", crashed}, isRefused: true},
-			"a variable":                  {env: []string{"LP2P_DATA_DIR=" + crashed}, isRefused: true},
-			"a file":                      {env: []string{file(fmt.Sprintf("data-dir = %q", crashed))}, isRefused: true},
-			"a token":                     {env: []string{"LP2P_DATA_DIR=" + crashed, "LP2P_TOKEN=" + other.APIToken()}, isRefused: true},
-			"a variable and a clean stop": {env: []string{"LP2P_DATA_DIR=" + stopped}, isRefused: true},
-			"a file and a clean stop":     {env: []string{file(fmt.Sprintf("data-dir = %q", stopped))}, isRefused: true},
-			"an address in a flag":        {flags: []string{"--data-dir", crashed, "--api", other.url}},
-			"an address in a variable":    {flags: []string{"--data-dir", crashed}, env: []string{"LP2P_API=" + other.url}},
-			"an address in a file":        {flags: []string{"--data-dir", crashed}, env: []string{file(fmt.Sprintf("api = %q", other.url))}},
-			"the same chain":              {flags: []string{"--data-dir", crashedDirectory(t, other.Rules().Params, other.url)}},
-			"the trial":                   {flags: []string{"--data-dir", crashedDirectory(t, node.LANParams(), other.url)}},
-			"only keys":                   {flags: []string{"--data-dir", t.TempDir()}},
-			"no answer":                   {flags: []string{"--data-dir", crashedDirectory(t, chainNamed("union"), "http://127.0.0.1:1")}},
+			"a flag":                          {flags: []string{"--data-dir", crashed}, isRefused: true},
+			"a variable":                      {env: []string{"LP2P_DATA_DIR=" + crashed}, isRefused: true},
+			"a file":                          {env: []string{file(fmt.Sprintf("data-dir = %q", crashed))}, isRefused: true},
+			"a token":                         {env: []string{"LP2P_DATA_DIR=" + crashed, "LP2P_TOKEN=" + other.APIToken()}, isRefused: true},
+			"a variable and a clean stop":     {env: []string{"LP2P_DATA_DIR=" + stopped}, isRefused: true},
+			"a file and a clean stop":         {env: []string{file(fmt.Sprintf("data-dir = %q", stopped))}, isRefused: true},
+			"an address in a flag":            {flags: []string{"--data-dir", crashed, "--api", other.url}},
+			"an address in a variable":        {flags: []string{"--data-dir", crashed}, env: []string{"LP2P_API=" + other.url}},
+			"an address in a file":            {flags: []string{"--data-dir", crashed}, env: []string{file(fmt.Sprintf("api = %q", other.url))}},
+			"the same chain":                  {flags: []string{"--data-dir", crashedDirectory(t, other.Rules().Params, other.url)}, isRefused: true},
+			"the trial":                       {flags: []string{"--data-dir", crashedDirectory(t, node.LANParams(), other.url)}, isRefused: true},
+			"only keys":                       {env: having("keys")},
+			"the same chain and a clean stop": {env: []string{"LP2P_DATA_DIR=" + crashedDirectory(t, other.Rules().Params, "")}, isRefused: true},
+			"an empty directory":              {flags: []string{"--data-dir", t.TempDir()}, isRefused: true},
+			"a missing directory":             {env: []string{"LP2P_DATA_DIR=" + filepath.Join(t.TempDir(), "missing")}, isRefused: true},
+			"keys and a node key":             {env: having("keys", "node.key"), isRefused: true},
+			"keys and a token":                {env: having("keys", "api.token"), isRefused: true},
+			"keys and a genesis file":         {env: having("keys", "genesis.json"), isRefused: true},
+			"no answer":                       {flags: []string{"--data-dir", crashedDirectory(t, chainNamed("union"), "http://127.0.0.1:1")}},
 		} {
 			c := newCLI(row.env, nil, nil, nil)
 			if err := c.withAPI(&cobra.Command{}).ParseFlags(row.flags); err != nil {
@@ -264,12 +280,48 @@ func TestNamedDirectoryAcceptsOnlyNodesOfItsChain(t *testing.T) {
 			if !o.given("api") { // The other node has the default address.
 				o.values["api"] = value{text: other.url, source: fromDefault}
 			}
-			if _, err := o.client(t.Context()); (err != nil) != row.isRefused {
+			_, err = o.client(t.Context())
+			if (err != nil) != row.isRefused {
 				t.Errorf("%s, with api-auth %q: got %v", name, auth, err)
+			}
+			if err != nil && !hasChain(o.node.DataDir) && strings.Contains(err.Error(), "another chain") {
+				t.Errorf("%s: the directory has no chain to compare, but got %v", name, err)
 			}
 			if requests := other.furtherRequests(); len(requests) > 0 {
 				t.Errorf("%s: the other node has got %q", name, requests)
 			}
+		}
+	}
+}
+
+func TestNamedDirectoryWaitsForItsStartingNode(t *testing.T) {
+	for _, auth := range []api.Auth{api.AuthAuto, api.AuthToken} {
+		cfg := nodetest.Config()
+		cfg.DataDir = t.TempDir()
+		if !provideToken(cfg.DataDir) {
+			t.Fatal("the directory has got no token")
+		}
+		server := httptest.NewUnstartedServer(nil)
+		cfg.APIURL = "http://" + server.Listener.Addr().String()
+		open := sync.OnceValue(func() http.Handler { // The node opens only while the first request waits.
+			n := nodetest.Open(t, cfg)
+			return api.New(n, api.Config{Token: n.APIToken(), Auth: auth})
+		})
+		server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { open().ServeHTTP(w, r) })
+		server.Start()
+		defer server.Close()
+
+		o, err := newSettings(environment{"LP2P_DATA_DIR=" + cfg.DataDir}).options("data-dir")
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.values["api"] = value{text: cfg.APIURL, source: fromDefault}
+		own, err := o.client(t.Context())
+		if err == nil {
+			_, err = own.Genesis(t.Context())
+		}
+		if err != nil {
+			t.Errorf("with api-auth %q: %v", auth, err)
 		}
 	}
 }

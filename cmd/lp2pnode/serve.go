@@ -168,13 +168,13 @@ func (s *serveCommand) check(cmd *cobra.Command) error {
 
 // prepare reads the certificate and the token, and checks that there is a key.
 func (s *serveCommand) prepare(ctx context.Context, log *slog.Logger) (err error) {
+	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil { // Without a key, a named directory has no node either.
+		return err
+	}
 	if s.sender.node, err = s.options.client(ctx); err != nil {
 		return err
 	}
 	logWarnings(s.sender.node, log)
-	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil {
-		return err
-	}
 	if s.certFile != "" {
 		if s.cert, err = tlsfile.Load(s.certFile, cmp.Or(s.keyFile, s.certFile), log); err != nil {
 			return usagef("%w; check --tls-cert and --tls-key", err)
