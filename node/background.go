@@ -51,6 +51,7 @@ func (n *Node) startMaintenance(ctx context.Context, g *errgroup.Group, clock *c
 	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
 	g.Go(func() error { return n.MonitorDisk(ctx, func(string) { n.policy.update() }) })
 	g.Go(func() error { n.usage.run(ctx, n); return nil })
+	g.Go(func() error { n.watchTrial(ctx); return nil })
 
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { n.verifier.run(ctx); return nil })

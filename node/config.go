@@ -58,6 +58,10 @@ type Config struct {
 	// declines anyway if it admits only members, its API needs a token for reading, or its chain has organisations.
 	ShareGenesis bool
 
+	// Provisional says that a node without DataDir has the built-in chain only because no bootstrap peer has handed out its
+	// own. It then refuses transactions until one of those peers turns out to be on that chain. A data directory has a mark instead.
+	Provisional bool
+
 	// MaxGuests is how many libp2p programs may read and publish blocks with their library's default settings, and
 	// 0 admits none. A node admits such guests only while it hands out its genesis file.
 	MaxGuests int

@@ -225,3 +225,43 @@ func TestRecordOnAMarkedTrialMovesAsideWithItsBlock(t *testing.T) {
 		t.Errorf("want one block set aside, got %d", height)
 	}
 }
+
+func TestProvisionalTrialTakesNoTransactionMeantForAPeersChain(t *testing.T) {
+	withholding := chainConfig(vfs.NewMem(), "lab")
+	withholding.ShareGenesis = false
+	lab := nodetest.Start(t, withholding)
+	for _, isInMemory := range []bool{false, true} {
+		disk := vfs.NewMem()
+		cfg := onTrial(disk)
+		cfg.Bootstrap = lab.Addrs()
+		if isInMemory {
+			cfg.DataDir = ""
+			cfg.Provisional = true
+		} else {
+			succeed(t, trial.Mark(disk, trialDir))
+		}
+		n := nodetest.Start(t, cfg)
+		stranger := onTrial(vfs.NewMem())
+		stranger.Bootstrap = n.Addrs()
+		nodetest.Start(t, stranger)
+		nodetest.Await(t, "the stranger", func() bool { return len(n.Network().Nodes()) == 1 })
+		err := n.SubmitTransaction(t.Context(), newRecord(n.Node))
+		if !errors.Is(err, chain.ErrInvalidState) || n.Ledger().Pool().Len() > 0 {
+			t.Fatalf("in memory %v: want a refusal, got %v", isInMemory, err)
+		}
+		if !isInMemory {
+			succeed(t, trial.Unmark(disk, trialDir)) // as chain use does
+			record(t, n.Node)
+		}
+	}
+}
+
+func TestProvisionalTrialTakesTransactionsOnceABootstrapPeerIsOnIt(t *testing.T) {
+	peer := nodetest.Start(t, onTrial(vfs.NewMem()))
+	cfg := onTrial(vfs.NewMem())
+	succeed(t, trial.Mark(cfg.FS, trialDir))
+	cfg.Bootstrap = peer.Addrs()
+	n := nodetest.Start(t, cfg)
+	nodetest.Await(t, "the peer", func() bool { return len(n.Network().Nodes()) == 1 })
+	record(t, n.Node)
+}

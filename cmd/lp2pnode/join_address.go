@@ -74,7 +74,7 @@ func (c *cli) adoptChain(ctx context.Context, o *options, log *slog.Logger) (*op
 		return nil, askForGenesis(err)
 	case err != nil:
 		log.Info("no bootstrap peer has handed out its chain, so this node starts on the built-in chain lan", "reason", err,
-			"hint", "a restart asks again, and replaces this chain unless you have written to it by then")
+			"hint", "a restart asks again; until then, the node takes no transactions, unless a bootstrap peer turns out to be on lan too")
 		if o, err = c.optionsFor(node.LANParams()); err != nil {
 			return nil, err
 		}

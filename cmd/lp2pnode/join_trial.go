@@ -23,9 +23,11 @@ func replacementOf(dir string, next chain.Hash) trial.Replacement {
 	return trial.Replacement{FS: vfs.Default, Dir: dir, Next: next}
 }
 
-// markTrial marks a data directory that is about to get the trial because of a time-out.
+// markTrial marks a data directory that is about to get the trial because of a time-out, or the settings of a node that
+// has no directory.
 func (o *options) markTrial() error {
 	dir := o.node.DataDir
+	o.node.Provisional = o.ephemeral
 	if o.ephemeral || hasChain(dir) {
 		return nil
 	}

@@ -4,7 +4,8 @@
 //
 // Only this machine's user ends the mark: by submitting a transaction to this node, by choosing the chain, or by a
 // start whose genesis file or bootstrap peer leads to the trial. Nothing that the running node receives from its
-// peers ends it, because anybody on the LAN can write to the trial.
+// peers ends it, because anybody on the LAN can write to the trial. Anybody there can read it too, so a node that has
+// bootstrap peers takes its user's transactions only once one of those peers has turned out to be on the trial.
 package trial
 
 import (
