@@ -143,6 +143,11 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		if err := c.refuseRepeatedAPI(cmd); err != nil {
 			return err
 		}
+		if purposeOf(cmd) == toJoin { // found and join write before their node starts
+			if err := c.settings.refuseMisspeltVariables(); err != nil {
+				return err
+			}
+		}
 		c.locateCommand(cmd, args)
 		return nil
 	}

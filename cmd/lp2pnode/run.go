@@ -38,6 +38,9 @@ func newRun(c *cli) *cobra.Command {
 // that it writes nothing if one of them is taken.
 func runNode(ctx context.Context, c *cli) error {
 	processOf(ctx).startService(reloadingService)
+	if err := c.settings.refuseMisspeltVariables(); err != nil {
+		return err
+	}
 	o, err := c.settings.options()
 	if err != nil {
 		return err
