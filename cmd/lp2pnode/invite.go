@@ -125,13 +125,16 @@ func newInviteRevoke(c *cli) *cobra.Command {
 func newJoin(c *cli) *cobra.Command {
 	p := newParticipant(c)
 	cmd := &cobra.Command{
-		Use:   "join ADDRESS|INVITATION",
+		Use:   "join [ADDRESS|INVITATION]",
 		Short: "Join a network by an address or an invitation, and run a node.",
 		Long: `Join a network and run a node. For an open chain, pass the ADDRESS of one of its nodes, as a host
 name, HOST:PORT or a multiaddr. Any other network needs an INVITATION, which one of its nodes creates
 with lp2pnode invite. If the default data directory has another chain, the new one gets a directory
 beside it. On a terminal, the first chain beside the built-in one becomes your default, and so does
 your first permissioned ledger, unless you have chosen a default with lp2pnode chain use.
+
+Without an argument, or with -, join reads the invitation from standard input, which keeps it out of
+your shell's history and out of the arguments of a wrapper such as sudo.
 
 You only need to join once; afterwards, start the node with the command that join prints.
 A member that has been away for so long that it does not know the network's owner any more joins
@@ -146,7 +149,7 @@ lp2pnode invite. The command creates your keys and prints a one-line request, wh
 operators pass to lp2pnode approve.`,
 		Example: "  lp2pnode join 192.168.1.5\n  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
-	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
+	p.withFlags(cmd, func(ctx context.Context, args []string) error {
 		if isPeerAddress(args[0]) {
 			return p.joinAddress(ctx, cmd, args[0])
 		}
@@ -172,6 +175,7 @@ operators pass to lp2pnode approve.`,
 		}
 		return runNode(ctx, c)
 	})
+	return c.withArgumentFromInput(cmd)
 }
 
 // join prepares a data directory for the chain of an invitation, and changes the settings so that

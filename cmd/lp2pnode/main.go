@@ -46,6 +46,9 @@ const (
 
 func main() {
 	prepareForCrash()
+	if err := hideInvitation(); err != nil { // before runAsInit, whose process keeps its arguments
+		os.Exit(report(context.Background(), os.Stderr, err))
+	}
 	if status, ran := runAsInit(); ran {
 		os.Exit(status)
 	}

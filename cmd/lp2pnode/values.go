@@ -268,7 +268,7 @@ func joinWrapped(names, args []string) []string {
 	_, notHash := input.Hash(joined)
 	_, notAddress := input.Address(joined)
 	isRequest := strings.HasSuffix(names[0], "LINE") && slices.Contains([]int{2, 3}, strings.Count(joined, ":")) // 3 with a node
-	isInvitation := names[0] == "INVITATION" || names[0] == "ADDRESS|INVITATION" && strings.HasPrefix(input.Token(joined), "lp2p")
+	isInvitation := names[0] == "INVITATION" || names[0] == "[ADDRESS|INVITATION]" && strings.HasPrefix(input.Token(joined), "lp2p")
 	if isInvitation || isRequest || notHash == nil || notAddress == nil {
 		return []string{joined}
 	}

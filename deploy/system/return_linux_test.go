@@ -1,6 +1,8 @@
 package system_test
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -35,6 +37,9 @@ func TestMemberThatWasAwayComesBack(t *testing.T) {
 		cmd.Stderr = log
 		startKillable(t, cmd)
 		nodetest.Await(t, "a peer of "+p.name, func() bool { return regexp.MustCompile(`"peers":[1-9]`).MatchString(pageAt(api, "/v1/status")) })
+		if args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", cmd.Process.Pid)); err != nil || strings.Contains(string(args), invitation) {
+			t.Errorf("the running node shows the arguments %q: %v", args, err)
+		}
 		sendSignal(t, syscall.SIGTERM, cmd)
 		requireExit(t, 0, cmd)
 		return log.String()
