@@ -36,7 +36,7 @@ type Admission struct {
 	sharesGenesis atomic.Bool // the node hands out its genesis file, and so may admit guests
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
-	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
+	ignoredList  atomic.Bool // a configured peer or a validator counts this node as a member, and the node has not taken its list
 	isRemoved    atomic.Bool // the log has said that the node's organisation was removed, and that still holds
 	trustReached atomic.Bool // Config.Trust is final here
 	otherOwners  *sync.Map   // has the ids of the configured peers whose last list was that of an unknown owner
@@ -84,13 +84,15 @@ func (a *Admission) NominateOwner(owner chain.Address) error {
 	return a.members.Nominate(owner, a.node.cfg.Now())
 }
 
+// noteIgnored believes only a configured peer or a validator, because anybody can sign a list that names this node.
 func (a *Admission) noteIgnored(from peer.ID) {
-	if a.node.connector.Configured(from) {
+	isValidator := a.node.ledger.Final().Validators[chain.Address(from.String())] > 0
+	if isValidator || a.node.connector.Configured(from) {
 		a.ignoredList.Store(true)
 	}
 }
 
-// isOpen reports whether the node admits everybody.
+// isOpen reports whether the node admits everybody. That does not change while the node is open.
 func (a *Admission) isOpen() bool { return !a.members.Waiting() && a.members.Document() == nil }
 
 // finalValidators implements members.Config.Validators.

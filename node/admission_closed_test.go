@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // newMember returns the settings of a node that the owner has added, and that has only its key.
@@ -64,4 +65,24 @@ func TestOwnerNamesMembersThatAreOpen(t *testing.T) {
 	careless.MembersOnly = true
 	nodetest.Start(t, careless)
 	nodetest.Await(t, "the end of the warning", func() bool { return warning() == "" })
+}
+
+func TestRebuiltMemberGetsTheChainOnlyWithTheList(t *testing.T) {
+	cfg := nodetest.Config()
+	cfg.MembersOnly, cfg.Mine, cfg.MineAlone = true, true, true
+	owner := nodetest.Start(t, cfg)
+	nodetest.AwaitHeight(t, 1, owner)
+	member := newMember(t, owner)
+	rebuilt := nodetest.Start(t, member)
+	nodetest.Await(t, "a refused request, and the advice", func() bool {
+		peers := rebuilt.Network().Peers()
+		wasRefused := len(peers) > 0 && slices.ContainsFunc(peers[0].Events, func(e reputation.PeerEvent) bool { return e.Reason == reputation.ReasonRefused })
+		return wasRefused && slices.ContainsFunc(rebuilt.Checks(), func(c node.Check) bool { return c.Code == "group_open" })
+	})
+	if height := rebuilt.Ledger().Tip().Tip.Height; height != 0 {
+		t.Errorf("a member without the list has got %d blocks", height)
+	}
+	rebuilt.Stop()
+	member.MembersOnly = true
+	nodetest.AwaitHeight(t, 1, nodetest.Start(t, member))
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -41,8 +42,8 @@ func (a *Admission) openMembers(firstRun bool) error {
 	}
 	closed := cfg.MembersOnly || wasMember || defaults.Closed(cfg.Params)
 	config := members.Config{
-		OnIgnored: a.noteIgnored,
-		Genesis:   genesis, Self: n.key.address, Sign: n.key.Sign, Logger: n.log,
+		OnIgnored: a.noteIgnored, OnExchange: func(c network.Conn, failure error) { n.net.NoteMemberList(c, failure) },
+		Genesis: genesis, Self: n.key.address, Sign: n.key.Sign, Logger: n.log,
 		Document: doc, State: state, Closed: closed, Restored: firstRun, Validators: a.finalValidators,
 		Save:      func(line []byte) error { return datadir.Replace(cfg.FS, cfg.path(memberFile), line) },
 		SaveState: func(line []byte) error { return datadir.Replace(cfg.FS, cfg.path(groupFile), line) },

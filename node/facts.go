@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/members"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -93,8 +94,11 @@ func (n *Node) peerFacts() health.Peers {
 			Name: nameOfMissing(m), Error: m.Error, Fix: m.Fix, Configured: m.Source == bootstrap.SourceBootstrap, Announced: m.Source == bootstrap.SourceMDNS,
 		})
 	}
-	for _, id := range a.members.OpenPeers() {
+	for _, id := range a.members.Withheld(members.ErrNoList) {
 		p.Open = append(p.Open, n.addresses.of(id))
+	}
+	for _, id := range a.members.Withheld(members.ErrOtherList) {
+		p.OtherList = append(p.OtherList, n.addresses.of(id))
 	}
 	return p
 }

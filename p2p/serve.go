@@ -125,10 +125,13 @@ func (s *server) respond(ctx context.Context, r *remote, stream *syncStream, out
 	if stream.Protocol() != finalityProtocol {
 		request, err = parseRequest(raw)
 	}
+	withheld := s.n.awaitMemberList(ctx, stream.Conn())
 	switch {
 	case !s.allow(r.ID, request):
 		r.refuse(tooMany)
 		return writeRefusal(out, tooMany)
+	case withheld != nil:
+		return writeRefusal(out, withheld.Error())
 	case err != nil:
 		return writeRefusal(out, err.Error())
 	case mayBeLarge(request) && !s.awaitUplink(ctx, stream):

@@ -33,6 +33,9 @@ const (
 	NewInvitation = "ask the owner for a new invitation, which lp2pnode invite prints, stop this node, and pass the invitation to lp2pnode join"
 )
 
+// WithMemberList ends the advice to restart a member that has no member list.
+const WithMemberList = "with --members-only together with --bootstrap and a member's address, since --members-only alone would found a new list"
+
 // RemovedFix is the advice for a running node with the code Removed.
 const RemovedFix = "stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid"
 

@@ -50,7 +50,7 @@ const DOUBTS = {
 };
 
 /** These checks can fail while the node records. */
-const HARMLESS = ["group_open", "tls_expired", "tls_not_yet_valid", "store_damaged", "not_voting", "signer_failing", "no_peers"];
+const HARMLESS = ["tls_expired", "tls_not_yet_valid", "store_damaged", "not_voting", "signer_failing", "no_peers"];
 
 /** @param {Record<string, string>} table @param {Set<string | undefined>} codes */
 function firstOf(table, codes) {

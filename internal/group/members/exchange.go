@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
@@ -60,13 +61,19 @@ func (l *List) message() message {
 	return message{l.doc.Line(), l.state.Line()}
 }
 
+// parseState returns the state of a message, which is empty with Protocol.
+func (m message) parseState(genesis chain.Hash) (State, error) {
+	if m.state == nil {
+		return State{}, nil
+	}
+	return ParseState(m.state, genesis)
+}
+
 // receive adopts what is new in the message of a peer.
-func (l *List) receive(from peer.ID, m message) (err error) {
-	var state State
-	if m.state != nil {
-		if state, err = ParseState(m.state, l.cfg.Genesis); err != nil {
-			return err
-		}
+func (l *List) receive(from peer.ID, m message) error {
+	state, err := m.parseState(l.cfg.Genesis)
+	if err != nil {
+		return err
 	}
 	return l.adopt(from, m.list, state)
 }
@@ -78,6 +85,9 @@ func (l *List) Serve(st network.Stream) {
 	m, err := readMessage(st, st.Protocol())
 	if err == nil {
 		err = l.receive(st.Conn().RemotePeer(), m)
+		if l.checkEnforced(m) == nil { // Only an answer shows the opposite, because a node that waits takes the list first.
+			l.cfg.OnExchange(st.Conn(), nil)
+		}
 	}
 	if err == nil {
 		_, err = st.Write(l.message().encode(st.Protocol()))
@@ -89,15 +99,10 @@ func (l *List) Serve(st network.Stream) {
 	_ = st.Close()
 }
 
-// exchange sends a message to a connected peer, and returns the answer.
-func exchange(ctx context.Context, h host.Host, id peer.ID, m message, proto protocol.ID) (message, error) {
-	st, err := peerstream.Open(ctx, h, id, proto)
-	if err != nil {
-		return message{}, err
-	}
-	var answer message
-	err = peerstream.Ask(ctx, st, m.encode(proto), maxMessageBytes, func(from io.Reader) (err error) {
-		answer, err = readMessage(from, proto)
+// exchange sends a message over a new stream, and returns the answer.
+func exchange(ctx context.Context, st network.Stream, m message) (answer message, err error) {
+	err = peerstream.Ask(ctx, st, m.encode(st.Protocol()), maxMessageBytes, func(from io.Reader) (err error) {
+		answer, err = readMessage(from, st.Protocol())
 		return err
 	})
 	if err != nil {
@@ -108,7 +113,11 @@ func exchange(ctx context.Context, h host.Host, id peer.ID, m message, proto pro
 
 // Ask returns the list of a connected peer, or nil if it admits everybody.
 func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Document, error) {
-	m, err := exchange(ctx, h, id, message{list: (*Document)(nil).Line()}, Protocol)
+	st, err := peerstream.Open(ctx, h, id, Protocol)
+	if err != nil {
+		return nil, err
+	}
+	m, err := exchange(ctx, st, message{list: (*Document)(nil).Line()})
 	if err != nil {
 		return nil, err
 	}
@@ -128,11 +137,10 @@ func (l *List) Offer(next *Document) error {
 
 // Network is what Run needs of p2p.
 type Network interface {
-	NodesAndReaders() []peer.ID // connected peers of this chain
-	Changed() <-chan struct{}   // closed when NodesAndReaders may have changed
+	Changed() <-chan struct{} // closed when there may be a new connection
 }
 
-// Run exchanges the list with each new peer, and with all after a change, until ctx ends. It
+// Run exchanges the list over each new connection, and over all after a change, until ctx ends. It
 // disconnects peers that the list does not admit any more. update is called every few seconds.
 func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logger, update func() error) error {
 	if doc, changed := l.watch(); doc == nil && !l.cfg.Closed { // until a member sends its list
@@ -144,8 +152,8 @@ func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logg
 	}
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	sent := map[peer.ID]<-chan struct{}{} // for each peer, the channel of watch at the last exchange
-	var failed sync.Map                   // peers to try again at the next tick
+	sent := map[network.Conn]<-chan struct{}{} // for each connection, the channel of watch at the last exchange
+	var failed sync.Map                        // connections to try again at the next tick
 	for tick := time.Tick(retry); ; {
 		netChanged := net.Changed()
 		_, chainChanged := l.cfg.Validators()
@@ -155,17 +163,16 @@ func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logg
 			log.Info("disconnecting a peer that is not a member", "peer", id)
 			_ = h.Network().ClosePeer(id)
 		}
-		connected := net.NodesAndReaders()
-		maps.DeleteFunc(sent, func(id peer.ID, _ <-chan struct{}) bool { return !slices.Contains(connected, id) })
-		for _, id := range connected {
-			if sent[id] == changed || !l.Admits(id) {
+		maps.DeleteFunc(sent, func(c network.Conn, _ <-chan struct{}) bool { return c.IsClosed() })
+		for _, c := range h.Network().Conns() {
+			if sent[c] == changed || !l.Admits(c.RemotePeer()) {
 				continue
 			}
-			sent[id] = changed
+			sent[c] = changed
 			workers.Go(func() {
-				if err := l.send(ctx, h, id); err != nil {
-					log.Debug("members not exchanged", "peer", id, "error", err)
-					failed.Store(id, nil)
+				if err := l.send(ctx, c); err != nil && !isUnsupported(err) {
+					log.Debug("members not exchanged", "peer", c.RemotePeer(), "error", err)
+					failed.Store(c, nil)
 				}
 			})
 		}
@@ -176,9 +183,9 @@ func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logg
 		case <-netChanged:
 		case <-chainChanged:
 		case <-tick:
-			for id := range failed.Range {
-				failed.Delete(id)
-				delete(sent, id.(peer.ID))
+			for c := range failed.Range {
+				failed.Delete(c)
+				delete(sent, c.(network.Conn))
 			}
 			if err := errors.Join(refreshErr, update()); err != nil {
 				log.Error("cannot update the members", "error", err)
@@ -195,31 +202,29 @@ func (l *List) watch() (*Document, <-chan struct{}) {
 	return l.doc, l.changed
 }
 
-// send sends what this node knows to a peer, and adopts what is new in the answer.
-func (l *List) send(ctx context.Context, h host.Host, id peer.ID) error {
-	own := l.message()
-	m, err := exchange(ctx, h, id, own, StateProtocol)
+// isUnsupported reports whether a peer has refused the protocol, as a reader does.
+func isUnsupported(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }
+
+// send sends what this node knows over a connection, adopts what is new in the answer, and tells Config.OnExchange whether
+// the other end enforces the list.
+func (l *List) send(ctx context.Context, c network.Conn) error {
+	own, id := l.message(), c.RemotePeer()
+	st, err := peerstream.OpenOver(ctx, c, StateProtocol)
+	var answer message
+	if err == nil {
+		answer, err = exchange(ctx, st, own)
+	}
 	if err != nil {
+		l.cfg.OnExchange(c, err)
 		return err
 	}
-	if len(m.list) == 1 {
-		if len(own.list) > 1 { // a node that waits for a list has just taken this one
-			l.open.Store(id, nil)
-		}
-		return errors.New("the peer has no list yet")
+	err = l.receive(id, answer)
+	failure := l.checkEnforced(answer)
+	l.cfg.OnExchange(c, failure)
+	if failure == nil {
+		l.withheld.Delete(id)
+	} else if len(own.list) > 1 { // Otherwise the peer has had no list to take.
+		l.withheld.Store(id, failure)
 	}
-	l.open.Delete(id)
-	return l.receive(id, m)
-}
-
-// OpenPeers returns the members that admit everybody: they have ignored the list when this node
-// last sent it. It knows only of members that were connected in this run.
-func (l *List) OpenPeers() (open []peer.ID) {
-	for key := range l.open.Range {
-		if id := key.(peer.ID); l.Admits(id) {
-			open = append(open, id)
-		}
-	}
-	slices.Sort(open)
-	return open
+	return errors.Join(err, failure)
 }

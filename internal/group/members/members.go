@@ -12,9 +12,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 // Config is what a List needs.
@@ -27,6 +29,8 @@ type Config struct {
 	Trusts   func(peer.ID) bool      // whether a node without a document may become a member of this peer's group; nil trusts nobody
 	// OnIgnored, if not nil, gets each other peer whose list admits this node. It must not call the List.
 	OnIgnored func(peer.ID)
+	// OnExchange, if not nil, learns whether the other end of a connection enforces the list, and otherwise why not.
+	OnExchange func(c network.Conn, failure error)
 
 	// Sign, if not nil, signs instead of Seed, with a key that may be outside the program. Methods that
 	// only read do not wait for it.
@@ -59,7 +63,7 @@ type List struct {
 	restored bool          // guarded by mu; see Config.Restored
 
 	warnOpen sync.Once
-	open     sync.Map // has the ids of OpenPeers
+	withheld sync.Map // for a peer.ID, the error of checkEnforced for its last answer
 }
 
 // New returns a list.
@@ -69,6 +73,9 @@ func New(cfg Config) *List {
 	}
 	if cfg.Trusts == nil {
 		cfg.Trusts = func(peer.ID) bool { return false }
+	}
+	if cfg.OnExchange == nil {
+		cfg.OnExchange = func(network.Conn, error) {}
 	}
 	if cfg.SaveState == nil {
 		cfg.SaveState = func([]byte) error { return nil }
@@ -303,8 +310,8 @@ func (l *List) adoptFirst(from peer.ID, next *Document, theirs State, trusted bo
 			l.cfg.OnIgnored(from)
 		}
 		l.warnOpen.Do(func() {
-			l.cfg.Logger.Warn("a peer counts this node as a member of a permissioned network, but this node admits everybody",
-				"owner", next.Owner, "fix", "if this is your network, restart with --members-only and --bootstrap")
+			l.cfg.Logger.Warn("a peer counts this node as a member of a permissioned network, but this node admits everybody, and so gets nothing of its chain",
+				"owner", next.Owner, "fix", "if this is your network, restart this node "+problems.WithMemberList)
 		})
 		return nil
 	}

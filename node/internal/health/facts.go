@@ -48,6 +48,7 @@ type Peers struct {
 	IsolationFix  string          // what to do about that
 	Missing       []MissingPeer   // the most important first
 	Open          []chain.Address // members that admit everybody
+	OtherList     []chain.Address // members whose list has another owner
 	Unreachable   bool            // peers of other networks are connected, but none can dial this node
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
@@ -20,7 +21,7 @@ func checkNodes(f *Facts) Check {
 	p := &f.Peers
 	switch {
 	case p.IgnoredList:
-		return failed(condition.GroupOpen, "restart the node with --members-only", "its bootstrap peer belongs to a permissioned network, but this node serves the chain to everybody")
+		return failed(condition.GroupOpen, "restart the node "+problems.WithMemberList, "a peer counts this node as a member of a permissioned network, but this node has no member list, so it gets nothing of the chain")
 	case p.AwaitsList && p.Connected > 0 && f.Uptime > minStuckAge:
 		const fix = "give the address of a member with --bootstrap; if the network has no owner yet, start one node once without --bootstrap"
 		return failed(condition.NoMemberList, fix, "%d connected, but none has sent the member list", p.Connected)
@@ -69,11 +70,14 @@ func warnPeers(f *Facts) (warnings []Check) {
 }
 
 func warnOpenMembers(f *Facts) []Check {
-	if len(f.Peers.Open) == 0 {
-		return nil
+	switch p := &f.Peers; {
+	case len(p.Open) > 0:
+		return []Check{failed(condition.MemberOpen, "ask their operators to restart them "+problems.WithMemberList, "these members have no member list, so they get nothing of the chain: %s", join(p.Open))}
+	case len(p.OtherList) > 0:
+		const fix = "lp2pnode member list shows each node's owner; stop the node that has founded a second list, delete members.json in its data directory, and start it with --bootstrap and a member's address"
+		return []Check{failed(condition.MemberOpen, fix, "these members have the list of another owner, so they get nothing of the chain: %s", join(p.OtherList))}
 	}
-	const fix = "ask their operators to restart them with --members-only and --bootstrap; lp2pnode peers shows their names"
-	return []Check{failed(condition.MemberOpen, fix, "these members serve the chain to everybody: %s", join(f.Peers.Open))}
+	return nil
 }
 
 func join(addresses []chain.Address) string {
