@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 )
 
 // genesisLists are the flags of genesis new that can be repeated.
 type genesisLists struct{ allocations, validators, organisations []string }
 
 // keepGenesis says that a genesis file stays, if it is valid, and which flags ask for something else.
-func keepGenesis(c *cli, path string, asked chain.Params, lists genesisLists, flags *pflag.FlagSet) error {
+func keepGenesis(c *cli, path string, asked chain.Params, lists genesisLists, isPublic bool, flags *pflag.FlagSet) error {
 	kept, err := readGenesis(path, c.in)
 	if err != nil {
 		return err
@@ -23,7 +24,11 @@ func keepGenesis(c *cli, path string, asked chain.Params, lists genesisLists, fl
 	c.emit(genesisResult(kept))
 	c.out.printf("kept %s: chain %s\n", path, kept.ChainID)
 	printGenesisOrganisations(c.out, kept)
+	if kept.Organisations != nil {
+		printReaders(c.out, kept)
+	}
 	differs := differingFlags(kept, asked, lists, flags)
+	differs["public"] = isPublic == defaults.Closed(kept)
 	flags.Visit(func(f *pflag.Flag) {
 		if differs[f.Name] {
 			fmt.Fprintf(c.err, "warning: --%s differs from %s and has no effect: it applies only to a new chain\n", f.Name, path)
@@ -44,6 +49,9 @@ func differingFlags(kept, asked chain.Params, lists genesisLists, flags *pflag.F
 	validators, errValidators := parseValidators(entries)
 	allocations := map[chain.Address]uint64{}
 	errAllocations := allocate(allocations, lists.allocations)
+	if defaults.Closed(kept) {
+		allocations[defaults.ClosedMark] = kept.Allocations[defaults.ClosedMark]
+	}
 	writers := chain.Params{Validators: kept.Validators}
 	errWriters := addOrganisations(&writers, lists.organisations, flags)
 	return map[string]bool{

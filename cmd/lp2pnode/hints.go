@@ -58,7 +58,7 @@ var hints = []hint{
 
 	{hasType[*nodeerr.OwnerError], adviseOwner, exitFailure},
 	{wraps(nodeerr.ErrNoChain), advise("mount its disk, or name another with --data-dir"), exitFailure},
-	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation"), exitFailure},
+	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation; only the first node of a new ledger starts with --members-only alone"), exitFailure},
 	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
 	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},
 	{wraps(nodeerr.ErrMinerAddress), advise("remove --miner-address"), exitFailure},

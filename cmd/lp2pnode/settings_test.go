@@ -100,7 +100,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 	for name, ok := range map[string]bool{
 		"predecessor": len(o.predecessors) == 1,
 		"bootstrap":   len(n.Bootstrap) == 1, "listen": len(n.Listen) == 1, "announce": len(n.Announce) == 1,
-		"data-dir": n.DataDir == filepath.VolumeName(n.DataDir)+filepath.FromSlash("/somewhere"), "genesis": n.Params.ChainID == "private",
+		"data-dir": n.DataDir == filepath.VolumeName(n.DataDir)+filepath.FromSlash("/somewhere"), "genesis": n.Params.ChainID == "custom",
 		"mdns": !n.MDNS, "reach": !n.Reach, "share-genesis": !n.ShareGenesis, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,

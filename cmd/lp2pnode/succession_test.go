@@ -50,7 +50,7 @@ func (d *clerkDesk) path(name string) string { return filepath.Join(d.dir, name)
 // startLedger runs the only validator of a new ledger, whose genesis file is NAME.json, and lets the commands use it.
 func (d *clerkDesk) startLedger(name string, predecessors ...string) *httptest.Server {
 	d.t.Helper()
-	d.want(fmt.Sprintf("genesis new @%s.json --chain-id %[1]s --consensus authority --interval 200ms --validator @%[1]s --organisation north=%s",
+	d.want(fmt.Sprintf("genesis new @%s.json --chain-id %[1]s --consensus authority --interval 200ms --validator @%[1]s --public --organisation north=%s",
 		name, d.key.Address()), exitSuccess, "")
 	var paths []string
 	for _, ledger := range append(predecessors, name) { // The API leaves out the node's own.

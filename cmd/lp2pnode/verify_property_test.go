@@ -67,7 +67,7 @@ func newVerifyTrial(t *testing.T) *verifyTrial {
 	}
 	cfg := nodetest.Config()
 	cfg.DataDir, cfg.FS, cfg.Mine, cfg.MineAlone = t.TempDir(), nil, true, true
-	v.run("", "genesis", "new", v.genesis, "--consensus", "authority", "--interval", "100ms", "--validator", cfg.DataDir, "--organisation", "north="+key.Address)
+	v.run("", "genesis", "new", v.genesis, "--consensus", "authority", "--interval", "100ms", "--validator", cfg.DataDir, "--public", "--organisation", "north="+key.Address)
 	var err error
 	if cfg.Params, err = readGenesis(v.genesis, nil); err != nil {
 		t.Fatal(err)

@@ -271,8 +271,12 @@ func (p *program) useOrganisations() {
 	for _, name := range []string{"admin", "old", "lost", "south", "south-2"} {
 		keys[name] = p.json("key new", name, "--no-passphrase --data-dir", dataDir)["$.address"]
 	}
+	public := ""
+	if p.facts["flag genesis new --public"] {
+		public = "--public"
+	}
 	p.run("genesis new organisations/genesis.json --chain-id organisations --consensus authority --interval 100ms --validator",
-		p.run("validator address --data-dir", dataDir), "--organisation north="+keys["admin"], "--allocate", alice+"=1000")
+		p.run("validator address --data-dir", dataDir), "--organisation north="+keys["admin"], public, "--allocate", alice+"=1000")
 	p.noteOutput("genesis show", p.run("genesis show organisations/genesis.json"))
 	n := p.start(dataDir, genesis)
 	var record string

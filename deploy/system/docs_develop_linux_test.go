@@ -183,8 +183,6 @@ func (p *programmer) startTestLedger() {
 			admin = p.expect(c.line, `12D3KooW\w+`)
 		case strings.HasPrefix(c.line, "lp2pnode genesis new genesis.json"):
 			p.output(strings.NewReplacer("ADMIN", admin, "--interval 1s", "--interval 100ms").Replace(c.line))
-		case strings.HasSuffix(c.line, "~/test/lp2pnode-settings.toml"):
-			p.output(c.line)
 		case strings.Contains(c.line, "~/test"):
 			p.node = p.launch(c.line)
 			nodetest.Await(p.t, c.line, func() bool { return p.status("").PeerID != "" })

@@ -32,7 +32,7 @@ func (r *reader) prepareVerifying(line string) {
 func (r *reader) recordAsNorth() {
 	r.t.Helper()
 	r.output("lp2pnode genesis new union.json --chain-id union --consensus authority --interval 200ms --validator " + defaultData +
-		" --organisation north=" + r.field("lp2pnode key new --no-passphrase", "address"))
+		" --public --organisation north=" + r.field("lp2pnode key new --no-passphrase", "address"))
 	r.start("lp2pnode --genesis union.json")
 	r.output(`mkdir -p minutes/2024 && echo agreed | tee minutes/2024/{march,may}.txt march.txt && seq 3 > app.log &&
 		lp2pnode record report.pdf --receipt report.json &&

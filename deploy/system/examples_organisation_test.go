@@ -34,7 +34,7 @@ func TestProgramsWriteForAnOrganisation(t *testing.T) {
 		return found[len(found)-1]
 	}
 	admin := must(`12D3KooW\w+`, lp2pnode, "key", "new", "admin", "--no-passphrase")
-	must("north", lp2pnode, "genesis", "new", "g.json", "--consensus", "authority", "--interval", "100ms", "--validator", "./data", "--organisation", "north="+admin)
+	must("north", lp2pnode, "genesis", "new", "g.json", "--consensus", "authority", "--interval", "100ms", "--validator", "./data", "--public", "--organisation", "north="+admin)
 	node := &nodetest.Process{Program: []string{lp2pnode}, Dir: filepath.Join(dir, "data"), Args: []string{"--mine-alone", "--genesis", filepath.Join(dir, "g.json")}}
 	node.Start(t)
 	program := filepath.Join(dir, "record")

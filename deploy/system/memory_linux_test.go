@@ -90,7 +90,7 @@ func makeRecordChain(t *testing.T) *recordChain {
 	c := &recordChain{genesis: filepath.Join(t.TempDir(), "genesis.json"), dir: t.TempDir(), seed: bytes.Repeat([]byte{5}, ed25519.SeedSize)}
 	writer := chain.AddressOf(ed25519.NewKeyFromSeed(c.seed).Public().(ed25519.PublicKey))
 	out, err := exec.CommandContext(t.Context(), "lp2pnode", "genesis", "new", c.genesis, "--consensus", "authority", "--interval", "200ms",
-		"--max-block-bytes", "1000000", "--max-data-bytes", "1000000", "--validator", c.dir, "--organisation", "north="+string(writer)).CombinedOutput()
+		"--max-block-bytes", "1000000", "--max-data-bytes", "1000000", "--validator", c.dir, "--public", "--organisation", "north="+string(writer)).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

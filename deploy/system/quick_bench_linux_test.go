@@ -20,7 +20,7 @@ import (
 // With -benchtime 3x, each figure is the median of three runs.
 func BenchmarkQuick(b *testing.B) {
 	administrator := keys.Generate()
-	n := startArchiveNetwork(b, program(b), 4, tutorialInterval, "--organisation", "north="+string(administrator.Address()))
+	n := startArchiveNetwork(b, program(b), 4, tutorialInterval, "--public", "--organisation", "north="+string(administrator.Address()))
 	for _, p := range n.nodes {
 		p.await("all peers", func() bool { return p.status().Peers == len(n.nodes)-1 })
 	}

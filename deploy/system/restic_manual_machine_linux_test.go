@@ -132,7 +132,7 @@ func startSoleValidator(t *testing.T) *operator {
 	o.succeed(`cd var/lib/lp2pnode
 		echo 'api-auth = "token"' >>lp2pnode-settings.toml
 		admin=$(lp2pnode key new --no-passphrase --data-dir . | grep -om1 '12D3KooW\w*')
-		lp2pnode genesis new genesis.json --chain-id union --consensus authority --interval 200ms --validator $PWD --organisation north=$admin
+		lp2pnode genesis new genesis.json --chain-id union --consensus authority --interval 200ms --validator $PWD --public --organisation north=$admin
 		systemctl enable --now lp2pnode`)
 	o.records("yesterday", "none")
 	return o

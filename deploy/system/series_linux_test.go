@@ -194,7 +194,7 @@ func (r *reader) prepareAuditing() {
 		return
 	}
 	key := r.field("lp2pnode key new --no-passphrase", "address")
-	r.output("mkdir logs && lp2pnode genesis new union.json --chain-id union --consensus authority --interval 200ms --validator " + defaultData + " --organisation north=" + key)
+	r.output("mkdir logs && lp2pnode genesis new union.json --chain-id union --consensus authority --interval 200ms --validator " + defaultData + " --public --organisation north=" + key)
 	r.start("lp2pnode --genesis union.json")
 	r.set("KEY", key)
 	r.set("SINCE", "2020")
