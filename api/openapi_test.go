@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	neturl "net/url"
 	"path/filepath"
 	"regexp"
@@ -213,7 +214,9 @@ func TestResponsesMatchTheDescription(t *testing.T) {
 	n.mine(t, sender)
 	waits := n.add(t, n.sign(1, chain.Transaction{Nonce: 1, Data: "a record"}))
 
-	url, _ := serve(t, n)
+	server := httptest.NewServer(New(n.Node, Config{Token: adminToken, Auth: AuthOpen}))
+	t.Cleanup(server.Close)
+	url := server.URL
 	d, raw := describe(t, url)
 	schemas := strict(t, raw)
 	used := map[string]bool{}

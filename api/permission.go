@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -20,7 +19,7 @@ type Auth string
 
 // The values of Config.Auth. Any other counts as AuthToken.
 const (
-	AuthAuto  Auth = ""      // AuthToken if the genesis marks the chain as closed, as that of lp2pnode found does
+	AuthAuto  Auth = ""      // AuthToken if the node admits only members, and AuthOpen otherwise
 	AuthToken Auth = "token" // every request needs a token, except for health checks and the page's files
 	AuthOpen  Auth = "open"  // everybody who reaches the API may read, and submit transactions
 )
@@ -53,7 +52,7 @@ func callerOf(ctx context.Context) caller {
 func (a *access) protect(n *node.Node, auth Auth) {
 	a.readers, a.nodeToken, a.dir = token.SetOf(n), n.APIToken(), n.Path()
 	a.isEphemeral = n.Path() == ""
-	a.private = auth != AuthOpen && (auth != AuthAuto || defaults.Closed(n.Rules().Params))
+	a.private = auth != AuthOpen && (auth != AuthAuto || n.Admission().AdmitsOnlyMembers())
 	if a.private {
 		n.Admission().WithholdGenesis()
 	}

@@ -54,6 +54,29 @@ func allRoutes(t *testing.T, url string) (routes [][2]string) {
 	return append(routes, [2]string{"GET", metricsPath}, [2]string{"GET", debugPath})
 }
 
+func TestMemberAsksForATokenUnlessItIsToldToBeOpen(t *testing.T) {
+	for _, row := range []struct {
+		name        string
+		membersOnly bool
+		bootstrap   []string
+		auth        Auth
+		want        int
+	}{
+		{"an open node", false, nil, AuthAuto, http.StatusOK},
+		{"an owner", true, nil, AuthAuto, http.StatusUnauthorized},
+		{"a member that waits for its list", true, []string{"/ip4/127.0.0.1/tcp/1"}, AuthAuto, http.StatusUnauthorized},
+		{"an owner with an open API", true, nil, AuthOpen, http.StatusOK},
+	} {
+		cfg := toyConfig()
+		cfg.MembersOnly, cfg.Bootstrap = row.membersOnly, row.bootstrap
+		server := httptest.NewServer(New(openNode(t, cfg).Node, Config{Auth: row.auth}))
+		if resp, _ := call(t, http.MethodGet, server.URL+"/v1/records"); resp.StatusCode != row.want {
+			t.Errorf("%s: want status %d without a token, got %d", row.name, row.want, resp.StatusCode)
+		}
+		server.Close()
+	}
+}
+
 func TestFoundedLedgerAnswersEachRouteByTheToken(t *testing.T) {
 	url, operator := serve(t, closedNode(t, ""))
 	reading := "Authorization: Bearer " + addReader(t, operator, "anna").Token

@@ -92,7 +92,10 @@ func (a *Admission) noteIgnored(from peer.ID) {
 	}
 }
 
-// isOpen reports whether the node admits everybody. That does not change while the node is open.
+// AdmitsOnlyMembers reports whether the node has a member list, or waits for one. That does not change until the node is closed.
+func (a *Admission) AdmitsOnlyMembers() bool { return !a.isOpen() }
+
+// isOpen reports whether the node admits everybody.
 func (a *Admission) isOpen() bool { return !a.members.Waiting() && a.members.Document() == nil }
 
 // finalValidators implements members.Config.Validators.

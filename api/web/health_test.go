@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -18,7 +17,7 @@ import (
 // withFields serves a node's API, and adds the fields that add returns to the JSON object at a path. It is for answers
 // that a real node cannot give on demand.
 func (n *liveNode) withFields(prefix string, add func(status int) map[string]any) (url string) {
-	node := api.New(n.Node, api.Config{})
+	node := newAPI(n.Node)
 	return newServer(n.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, prefix) || r.URL.Path == "/v1/events" {
 			node.ServeHTTP(w, r)

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -117,13 +118,21 @@ func newNode(t testing.TB, p chain.Params, agent string, others ...*liveNode) *l
 	return openNode(t, cfg, others...)
 }
 
+// newAPI asks for a token only on a closed chain, so that the tests of other permissioned networks need not sign in.
+func newAPI(n *node.Node) *api.Server {
+	if defaults.Closed(n.Rules().Params) {
+		return api.New(n, api.Config{})
+	}
+	return api.New(n, api.Config{Auth: api.AuthOpen})
+}
+
 func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 	t.Helper()
 	for _, o := range others {
 		cfg.Bootstrap = append(cfg.Bootstrap, o.Addrs()[0])
 	}
 	n := nodetest.Open(t, cfg)
-	s := api.New(n, api.Config{})
+	s := newAPI(n)
 	l := &liveNode{Node: n, t: t, cfg: cfg}
 	l.api = newServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		missing := l.missing.Load()

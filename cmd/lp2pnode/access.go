@@ -11,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
-	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -80,7 +79,7 @@ func (a *accessOptions) checkCertificate() (expires time.Time, _ error) {
 // reading says who may read from a node with these settings, as client.Status.Reading does.
 func (o *options) reading() string {
 	switch auth := o.access.auth; {
-	case auth == api.AuthToken || auth == api.AuthAuto && defaults.Closed(o.node.Params):
+	case auth == api.AuthToken || auth == api.AuthAuto && doctor.AdmitsOnlyMembers(o.node):
 		return client.ReadingToken
 	case o.publicAPI() || len(o.apiHosts) > 0:
 		return client.ReadingPublic

@@ -114,7 +114,7 @@ func (o *options) settings() []setting {
 		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", field{kindAddresses, o.setAPI}},
 		{"hosts", "NAME", "", "Accept API requests for this host name, such as a proxy's. IP addresses and localhost are always accepted.", list(&o.apiHosts, checkHostName)},
 		{"cors-origins", "ORIGIN", "", "Let web pages of this origin, such as https://app.example.org, call the API. They have at most the rights of a reading token.", list(&o.access.origins, checkOrigin)},
-		{"api-auth", "MODE", "auto", "Choose whether reading from the API requires a token: token, open or auto. With auto, only chains created by lp2pnode found require one.", oneOf(o.access.setAuth, "auto", "token", "open")},
+		{"api-auth", "MODE", "auto", "Choose whether reading from the API requires a token: token, open or auto. With auto, a node that admits only members requires one.", oneOf(o.access.setAuth, "auto", "token", "open")},
 		{"tls-cert", "FILE", "", "Require TLS for API requests from other machines, using this PEM certificate chain. The file is reloaded when it changes.", pathField(&o.access.certFile)},
 		{"tls-key", "FILE", "", "Read the TLS private key from this PEM file, if it is not in the certificate file.", pathField(&o.access.keyFile)},
 		{"profile", "NAME", defaults.Laptop.Name, "Choose resource limits that suit the machine: pi, laptop or server.", text(o.setProfile)},

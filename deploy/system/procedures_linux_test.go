@@ -89,7 +89,7 @@ func (o *organisation) starts(page, pattern string, flags ...string) {
 }
 
 func (o *organisation) api() *client.Client {
-	return client.New("http://" + strings.TrimPrefix(o.env[len(o.env)-1], "LP2P_API="))
+	return client.New("http://" + strings.TrimPrefix(o.env[len(o.env)-1], "LP2P_API=")).UseLocalToken("")
 }
 
 // awaits waits for a state of the validators, and returns it. Nobody may lie meanwhile.

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,10 +9,13 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
@@ -39,12 +43,14 @@ func (c *checker) checkAccess(context.Context) []Result {
 
 // closedGroup reports whether the node admits only members.
 func (c *checker) closedGroup() bool {
-	if c.status != nil && c.status.MembersOnly { // Its directory may be elsewhere.
-		return true
-	}
-	cfg := c.cfg.Node
+	return c.status != nil && c.status.MembersOnly || AdmitsOnlyMembers(c.cfg.Node) // A running node's directory may be elsewhere.
+}
+
+// AdmitsOnlyMembers reports whether a node that starts with these settings admits only members.
+func AdmitsOnlyMembers(cfg node.Config) bool {
+	fs := cmp.Or(cfg.FS, vfs.Default)
 	for _, file := range []string{"members.json", "group.json"} {
-		if _, err := c.fs.Stat(c.fs.PathJoin(cfg.DataDir, file)); err == nil && cfg.DataDir != "" {
+		if _, err := fs.Stat(fs.PathJoin(cfg.DataDir, file)); err == nil && cfg.DataDir != "" {
 			return true
 		}
 	}

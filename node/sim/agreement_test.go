@@ -50,7 +50,10 @@ type witness struct {
 	seen   []condition.Cause
 }
 
-func apiOf(n *node.Node) *api.Server { return api.New(n, api.Config{Token: n.APIToken()}) }
+// apiOf returns an API that the viewer can read without a token.
+func apiOf(n *node.Node) *api.Server {
+	return api.New(n, api.Config{Token: n.APIToken(), Auth: api.AuthOpen})
+}
 
 // sees requires that all views of a node agree, and that they show these causes. Without causes, they must show nothing.
 func (w *witness) sees(n *Node, causes ...condition.Cause) {
