@@ -36,6 +36,9 @@ const (
 // WithMemberList ends the advice to restart a member that has no member list.
 const WithMemberList = "with --members-only together with --bootstrap and a member's address, since --members-only alone would found a new list"
 
+// SecondListFix is the advice for two members whose lists have different owners.
+const SecondListFix = "lp2pnode member list shows each node's owner; stop the node that has founded a second list, delete members.json in its data directory, and start it with --bootstrap and a member's address"
+
 // RemovedFix is the advice for a running node with the code Removed.
 const RemovedFix = "stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid"
 

@@ -51,6 +51,19 @@ func (l *List) checkEnforced(m message) error {
 	return nil
 }
 
+// noteWithheld keeps why a member gets nothing of the chain, and logs each new reason that its operator can remove.
+func (l *List) noteWithheld(id peer.ID, failure error) {
+	before, _ := l.withheld.Swap(id, failure)
+	switch {
+	case before == failure:
+	case errors.Is(failure, ErrNoList):
+		l.cfg.Logger.Warn("a member has no member list, so it gets nothing of the chain",
+			"peer", id, "fix", "ask its operator to restart it "+problems.WithMemberList)
+	case errors.Is(failure, ErrOtherList):
+		l.cfg.Logger.Warn("a member has the list of another owner, so it gets nothing of the chain", "peer", id, "fix", problems.SecondListFix)
+	}
+}
+
 // Withheld returns the members that get nothing of the chain for a reason, which is ErrNoList or ErrOtherList. It knows
 // only of members that were connected in this run, and goes by their last answer.
 func (l *List) Withheld(reason error) (ids []peer.ID) {

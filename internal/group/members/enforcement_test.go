@@ -2,7 +2,9 @@ package members
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -54,6 +56,20 @@ func TestWhichPeersEnforceTheList(t *testing.T) {
 	}
 	if owner.checkEnforced(message{list: []byte("{}\n")}) == nil {
 		t.Error("an invalid list counts")
+	}
+}
+
+func TestEachReasonForWithholdingIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	l := newList(t, "o")
+	l.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	for _, failure := range []error{ErrNoList, ErrNoList, ErrOtherList, ErrOtherList} {
+		l.noteWithheld("member", failure)
+	}
+	for _, advice := range []string{"--members-only together with --bootstrap", "delete members.json"} {
+		if strings.Count(log.String(), advice) != 1 {
+			t.Errorf("want %q once, got %s", advice, &log)
+		}
 	}
 }
 

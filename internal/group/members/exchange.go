@@ -224,7 +224,7 @@ func (l *List) send(ctx context.Context, c network.Conn) error {
 	if failure == nil {
 		l.withheld.Delete(id)
 	} else if len(own.list) > 1 { // Otherwise the peer has had no list to take.
-		l.withheld.Store(id, failure)
+		l.noteWithheld(id, failure)
 	}
 	return errors.Join(err, failure)
 }

@@ -74,8 +74,7 @@ func warnOpenMembers(f *Facts) []Check {
 	case len(p.Open) > 0:
 		return []Check{failed(condition.MemberOpen, "ask their operators to restart them "+problems.WithMemberList, "these members have no member list, so they get nothing of the chain: %s", join(p.Open))}
 	case len(p.OtherList) > 0:
-		const fix = "lp2pnode member list shows each node's owner; stop the node that has founded a second list, delete members.json in its data directory, and start it with --bootstrap and a member's address"
-		return []Check{failed(condition.MemberOpen, fix, "these members have the list of another owner, so they get nothing of the chain: %s", join(p.OtherList))}
+		return []Check{failed(condition.MemberOpen, problems.SecondListFix, "these members have the list of another owner, so they get nothing of the chain: %s", join(p.OtherList))}
 	}
 	return nil
 }
