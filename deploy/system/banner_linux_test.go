@@ -58,7 +58,7 @@ func TestBannerAndWebUIShowTheSameCommandForJoining(t *testing.T) {
 		{"loopback", mined, "lp2pnode --ephemeral --bootstrap /"},
 		{"a withheld genesis file", announced + mined + " --share-genesis=false", "lp2pnode invite"},
 		{"organisations", announced + " --genesis " + fastGenesis(t, ledger), "lp2pnode invite"},
-		{"members", announced + mined + " --members-only", "lp2pnode invite"},
+		{"members", announced + mined + " --members-only --api-auth open", "lp2pnode invite"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p := loopbackParty(t, "anna", t.TempDir())
