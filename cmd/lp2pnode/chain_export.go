@@ -3,32 +3,30 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/klauspost/compress/zstd"
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
 const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. An export is
-compressed with Zstandard if its name ends in .zst, and an import recognises Zstandard, gzip, xz and
-bzip2 under any name. Pass - to use standard output or standard input.
+compressed with Zstandard if its name ends in .zst, and with gzip if it ends in .gz. An import
+recognises these, xz and bzip2 under any name. Pass - to use standard output or standard input.
 
 On a chain with validators, a second file named FILE.finality proves which blocks are finalized, so
 keep the two files together. If FILE is -, name the second file with --finality.`
@@ -64,6 +62,9 @@ func newChainExport(c *cli) *cobra.Command {
 		}
 		if e.finality == "-" || e.finality != "" && e.finality == args[0] {
 			return usagef("--finality: want the name of a second file, got %q", e.finality)
+		}
+		if err := cmp.Or(export.CheckName(args[0]), export.CheckName(e.finality)); err != nil {
+			return asUsage(err)
 		}
 		if e.toTip {
 			e.to = max(e.from, info.Height)
@@ -112,7 +113,6 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	bar.end()
 	if err == nil && path != "-" {
 		fmt.Fprintf(e.err, "%s has blocks %d to %d of %s\n", path, e.from, e.to, info)
-		warnOfPlainText(e.err, path)
 	}
 	switch {
 	case second == "":
@@ -127,17 +127,6 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 		return err
 	}
 	return printJSON(e.out, e.withCutOff(fields{"file": path, "from_height": e.from, "to_height": e.to, "finality": second, "final_height": final.Height}))
-}
-
-// otherCompressions are the extensions that promise a compression which an export does not get.
-var otherCompressions = []string{".gz", ".gzip", ".tgz", ".bz2", ".xz", ".lz4", ".zip", ".7z", ".zst", ".zstd"}
-
-// warnOfPlainText warns if the name of an export suggests that it is compressed, although it is not.
-func warnOfPlainText(stderr io.Writer, path string) {
-	extension := filepath.Ext(path)
-	if extension != ".zst" && slices.Contains(otherCompressions, strings.ToLower(extension)) {
-		fmt.Fprintf(stderr, "warning: %s is plain text despite its name; for a compressed export, choose a name that ends in .zst\n", printable(path))
-	}
 }
 
 // finalityRange returns the heights whose certificates the export has.
@@ -165,7 +154,7 @@ func (e *exporter) writeFinality(blocks string, write func(io.Writer) error) (st
 			_ = os.Remove(path) // WriteFunc reports it if the file stays
 		}
 	}
-	return path, safefile.WriteFunc(path, 0o666, write)
+	return path, safefile.WriteFunc(path, 0o666, func(out io.Writer) error { return export.Pack(out, path, write) })
 }
 
 // isFinalityFile reports whether an export wrote a file.
@@ -179,19 +168,12 @@ func isFinalityFile(path string) bool {
 	return bytes.HasPrefix(start, []byte(`{"finality":1,"genesis":"`))
 }
 
-// writeBlockFile lets export write to a new file, or to stdout if path is "-". After a reorg it begins
+// writeBlockFile lets writeBlocks write to a new file, or to stdout if path is "-". After a reorg it begins
 // the file again, at most twice.
-func writeBlockFile(path string, stdout io.Writer, export func(io.Writer) error) error {
+func writeBlockFile(path string, stdout io.Writer, writeBlocks func(io.Writer) error) error {
 	write := func(out io.Writer) error {
 		buffered := bufio.NewWriterSize(out, 256<<10)
-		if !strings.HasSuffix(path, ".zst") {
-			return errors.Join(export(buffered), buffered.Flush())
-		}
-		z, err := zstd.NewWriter(buffered)
-		if err != nil {
-			return err
-		}
-		return errors.Join(export(z), z.Close(), buffered.Flush())
+		return errors.Join(export.Pack(buffered, path, writeBlocks), buffered.Flush())
 	}
 	if path == "-" {
 		return write(stdout)

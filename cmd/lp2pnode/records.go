@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/period"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -91,7 +92,7 @@ func (l *listing) parseListFlags(ctx context.Context, cmd *cobra.Command) error 
 	case len(l.csv) > 1 && l.csv[0] == '-':
 		return fmt.Errorf("--csv needs a file, got %.60q: name one, or pass --csv - for standard output", l.csv)
 	case l.csv != "" && l.csv != "-":
-		if err := safefile.Check(l.csv); err != nil {
+		if err := cmp.Or(export.CheckName(l.csv), safefile.Check(l.csv)); err != nil {
 			return fmt.Errorf("--csv: %w", err)
 		}
 	}
@@ -142,9 +143,11 @@ func (l *listing) run(ctx context.Context) (err error) {
 	case "-":
 		all, err = l.list(ctx, csvTo(l.out))
 	default:
-		err = safefile.WriteFunc(l.csv, 0o666, func(file io.Writer) (err error) {
-			all, err = l.list(ctx, csvTo(file))
-			return err
+		err = safefile.WriteFunc(l.csv, 0o666, func(file io.Writer) error {
+			return export.Pack(file, l.csv, func(text io.Writer) (err error) {
+				all, err = l.list(ctx, csvTo(text))
+				return err
+			})
 		})
 	}
 	if err = cmp.Or(err, l.out.flush()); err != nil {
