@@ -158,7 +158,10 @@ func TestRaisedFeeLeavesCoinsForAnEarlierPayment(t *testing.T) {
 	for blocks := range 2 {
 		dir := t.TempDir()
 		n := newTestNode(t)
-		pay(t, n.sender(client.SenderConfig{Dir: dir}), 990, "earlier")
+		earlier := chain.Transaction{To: chain.Address(n.ID()), Amount: 990}
+		if _, err := n.sender(client.SenderConfig{Dir: dir}).Send(t.Context(), noWait, earlier); err != nil {
+			t.Fatal(err)
+		}
 		n.mine(blocks)
 		id := pay(t, newTestNode(t).sender(client.SenderConfig{Dir: dir}), 5, "rent").ID()
 		if got := resumeOnce(t, n.sender(client.SenderConfig{Dir: dir, Fee: new(uint64(6))}), id); got.Fee != 0 {
@@ -349,7 +352,7 @@ func TestNewTransactionWarnsThatItTakesTheNonceBeforeAWaitingPayment(t *testing.
 		t.Fatal(err)
 	}
 	warnings := n.warnings(client.CodeReleasesPayments)
-	pay(t, n.sender(client.SenderConfig{}), 1, "new")
+	send(t, n.sender(client.SenderConfig{}), noWait, "new")
 	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "takes that nonce") {
 		t.Errorf("want one warning, got %q", *warnings)
 	}

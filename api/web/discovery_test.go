@@ -47,6 +47,11 @@ func TestPageAsksBeforeItReleasesAStrandedPayment(t *testing.T) {
 	b.awaitText("main", "lp2pnode record --text nonce-0 --key "+string(me))
 
 	b.view("#/pay/" + string(bob))
+	b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent("7"+kb.Enter), chromedp.Click(chromedp.CSS("#pay")))
+	b.awaitText("#confirm", "your earlier payment of 7 coins to this receiver")
+
+	b.view("#/pay/" + n.ID())
+	b.awaitText("main", "New payment")
 	eval[bool](b, `(window.confirm = (question) => (window.asked = question, Boolean(window.agrees)), true)`)
 	b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent("250"+kb.Enter), chromedp.Click(chromedp.CSS("#pay")))
 	b.awaitText("#confirm", "Nothing was sent.")

@@ -1,5 +1,6 @@
 // Transactions that are stranded behind a missing nonce: what fills that gap, and the question before it releases payments.
 
+import { get } from "./api.js";
 import { plural } from "./format.js";
 
 /**
@@ -22,4 +23,19 @@ export function confirmRelease({ stranded_amount: amount, next_nonce: nonce }) {
     + "This transaction takes that nonce and can release them. Send it anyway?";
   if (question !== accepted && !window.confirm(question)) throw new Error("Nothing was sent.");
   accepted = question;
+}
+
+/**
+ * Throws an error if a payment from the account could release an earlier one to the same receiver, which it may be meant to replace.
+ * @param {import("./api.js").Account} account @param {string} to
+ */
+export async function refuseSecondPayment({ address, stranded_amount: amount, next_nonce: nonce }, to) {
+  if (!amount) return;
+  for (const { transaction: tx } of (await get("/v1/pool?limit=1000")).transactions) {
+    const paysReceiver = tx.from === address && tx.to === to && tx.amount > 0;
+    if (paysReceiver && tx.nonce > nonce) {
+      throw new Error(`Nothing was sent, because your earlier payment of ${plural(tx.amount, "coin")} to this receiver waits behind `
+        + `the missing nonce ${nonce}, and could be paid as well. To complete that payment, record any text.`);
+    }
+  }
 }

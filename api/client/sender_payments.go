@@ -1,0 +1,64 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// checkPayments refuses the new payments that could lose coins. It runs before the round submits anything.
+func (d *driver) checkPayments(ctx context.Context) error {
+	payments := d.filter(func(it *item) bool { return it.unsigned() && it.want.Amount > 0 })
+	if len(payments) == 0 {
+		return nil
+	}
+	dormant, err := d.dormantPayments(ctx)
+	if err != nil {
+		return err
+	}
+	for _, it := range payments {
+		// A user who pays a receiver again may mean the new payment to take the place of the dormant one.
+		if i := slices.IndexFunc(dormant, func(tx *chain.Transaction) bool { return tx.To == it.want.To }); i >= 0 {
+			d.refuse(it, lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s",
+				dormant[i].ID(), dormant[i].Amount, dormant[i].To, d.adviseResume(ctx, dormant[i].ID())))
+		}
+	}
+	return nil
+}
+
+// dormantPayments returns, by nonce, the payments of the key that no call waits for, and that a new transaction can revive.
+// They are either stranded in the node's pool behind a missing nonce, or the outbox would offer them to the node again.
+func (d *driver) dormantPayments(ctx context.Context) (dormant []*chain.Transaction, err error) {
+	isUnattendedPayment := func(tx *chain.Transaction) bool {
+		isAwaited := func(it *item) bool { return it.inFlight() && it.Transaction.Nonce == tx.Nonce }
+		return tx.Amount > 0 && !slices.ContainsFunc(d.items, isAwaited)
+	}
+	if d.account.StrandedAmount > 0 {
+		pending, err := d.client.pendingOf(unconfirmed(ctx), d.from)
+		if err != nil {
+			return nil, err
+		}
+		for _, tx := range pending {
+			if tx.Nonce > d.account.NextNonce && isUnattendedPayment(tx) {
+				dormant = append(dormant, tx)
+			}
+		}
+	}
+	for _, tx := range d.reserved() {
+		if !isUnattendedPayment(tx) {
+			continue
+		}
+		s, err := d.client.Transaction(unconfirmed(ctx), tx.ID())
+		if err != nil {
+			return nil, err
+		}
+		isStranded := s.State == StatePending && d.account.StrandedAmount > 0 // also if the pool is too long to list
+		isLacking := s.State != StatePending && s.State != StateIncluded
+		if isStranded || isLacking && s.State != StateExpired { // forwards offers no expired one
+			dormant = append(dormant, tx)
+		}
+	}
+	slices.SortFunc(dormant, compareNonces)
+	return dormant, nil
+}

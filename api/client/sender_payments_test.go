@@ -1,0 +1,69 @@
+package client_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// wantSecondPaymentRefused pays the shop, and expects the advice to resume an earlier payment and no change of the pool.
+func wantSecondPaymentRefused(t *testing.T, n *testNode, cfg client.SenderConfig, earlier *chain.Transaction) {
+	t.Helper()
+	before := n.Ledger().Pool().Len()
+	sent, err := n.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: shop, Amount: 4, Data: "again"})
+	if client.CodeOf(err) != client.CodeReleasesPayments || !strings.Contains(err.Error(), "record --resume "+earlier.ID().String()) {
+		t.Errorf("want the advice to resume, got %v", err)
+	}
+	if after := n.Ledger().Pool().Len(); sent[0].State != client.SendRefused || after != before {
+		t.Errorf("got the state %s, and %d instead of %d pending transactions", sent[0].State, after, before)
+	}
+}
+
+func TestNewPaymentRevivesNoneOfTheOutboxToItsReceiver(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	first := newTestNode(t).sender(cfg)
+	send(t, first, noWait, "record")
+	earlier := pay(t, first, 5, "earlier")
+	n := newTestNode(t)
+	wantSecondPaymentRefused(t, n, cfg, earlier)
+	resumeOnce(t, n.sender(cfg), earlier.ID())
+	pay(t, n.sender(cfg), 5, "meant as a second one")
+	n.want("record", "earlier", "meant as a second one")
+}
+
+func TestNewPaymentReleasesNoStrandedOneToItsReceiver(t *testing.T) {
+	for _, hasOutbox := range []bool{false, true} {
+		cfg := client.SenderConfig{Dir: t.TempDir()}
+		first := newTestNode(t).sender(cfg)
+		send(t, first, noWait, "missing")
+		stranded := pay(t, first, 7, "stranded")
+		n := newTestNode(t)
+		if _, err := n.api.Submit(t.Context(), stranded); err != nil {
+			t.Fatal(err)
+		}
+		if !hasOutbox {
+			cfg.Dir = ""
+		}
+		wantSecondPaymentRefused(t, n, cfg, stranded)
+	}
+}
+
+func TestPaymentThatRevivesNoneToItsReceiverIsSent(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	n := newTestNode(t)
+	pay(t, n.sender(cfg), 1, "expires")
+	n.expirePool()
+	pay(t, n.sender(cfg), 2, "takes its nonce")
+	pay(t, n.sender(cfg), 2, "follows a pending one")
+	n.want("takes its nonce", "follows a pending one")
+
+	cfg.Dir = t.TempDir()
+	pay(t, newTestNode(t).sender(cfg), 1, "shop")
+	n = newTestNode(t)
+	if _, err := n.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: chain.Address(n.ID()), Amount: 1, Data: "other"}); err != nil {
+		t.Fatal(err)
+	}
+	n.want("shop", "other")
+}
