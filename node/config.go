@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -289,7 +290,7 @@ func (s *settings) maxAhead() time.Duration {
 
 func (s *settings) checkMining() error {
 	if s.MinerAddress != "" {
-		if _, err := chain.ParseAddress(string(s.MinerAddress)); err != nil {
+		if err := payee.Check(s.MinerAddress); err != nil {
 			return fmt.Errorf("miner address: %w", err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 func TestInvalidConfigurationIsRejectedInOneLine(t *testing.T) {
@@ -18,9 +19,10 @@ func TestInvalidConfigurationIsRejectedInOneLine(t *testing.T) {
 		"a bad announced address":    {func(c *node.Config) { c.Announce = []string{"me"} }, "announce"},
 		"a bad bootstrap entry":      {func(c *node.Config) { c.Bootstrap = []string{"/ip4/1.2.3.400/tcp/1"} }, "1.2.3.400"},
 		"a bad miner address":        {func(c *node.Config) { c.MinerAddress = "me" }, "miner address"},
+		"a keyless miner address":    {func(c *node.Config) { c.MinerAddress = chain.AddressOf(make([]byte, 32)) }, "no key can have"},
 		"a validator that mines for somebody else": {func(c *node.Config) {
 			c.Params.Consensus, c.Params.RetargetWindow, c.Params.InitialDifficulty = "authority", 0, 1
-			c.Params.Timestamp, c.MinerAddress = 0, chain.AddressOf(make([]byte, 32))
+			c.Params.Timestamp, c.MinerAddress = 0, keys.Generate().Address()
 			c.Params.Validators = chain.Validators{c.MinerAddress: 1}
 		}, "only make blocks for its own address"},
 		"a note too long":   {func(c *node.Config) { c.BlockData = strings.Repeat("x", 257) }, "256"},

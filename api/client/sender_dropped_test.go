@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
-var shop = chain.AddressOf(make([]byte, 32))
+var shop = chain.AddressOf(ed25519.NewKeyFromSeed([]byte(strings.Repeat("s", ed25519.SeedSize))).Public().(ed25519.PublicKey))
 
 // pay sends a payment with a text, and does not wait.
 func pay(t *testing.T, s *client.Sender, amount uint64, text string) *chain.Transaction {

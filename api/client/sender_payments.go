@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 )
 
 // checkPayments refuses the new payments that could lose coins. It runs before the round submits anything.
@@ -18,6 +19,10 @@ func (d *driver) checkPayments(ctx context.Context) error {
 		return err
 	}
 	for _, it := range payments {
+		if err := payee.Check(it.want.To); err != nil && it.want.To != "" { // check names the rule that an amount without a receiver breaks
+			d.refuse(it, err)
+			continue
+		}
 		// A user who pays a receiver again may mean the new payment to take the place of the dormant one.
 		if i := slices.IndexFunc(dormant, func(tx *chain.Transaction) bool { return tx.To == it.want.To }); i >= 0 {
 			d.refuse(it, lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s",

@@ -67,3 +67,12 @@ func TestPaymentThatRevivesNoneToItsReceiverIsSent(t *testing.T) {
 	}
 	n.want("shop", "other")
 }
+
+func TestPaymentToAnAddressWithoutAKeyIsRefused(t *testing.T) {
+	n := newTestNode(t)
+	sent, err := n.sender(client.SenderConfig{}).Send(t.Context(), noWait, chain.Transaction{To: chain.AddressOf(make([]byte, 32)), Amount: 1})
+	if err == nil || !strings.Contains(err.Error(), "no key can have") || sent[0].State != client.SendRefused {
+		t.Errorf("got %+v and %v", sent, err)
+	}
+	n.want()
+}

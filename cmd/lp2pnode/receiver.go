@@ -4,15 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
-// An address has no checksum, so each command that directs coins to one warns if nobody has used it and
-// it is none of the user's.
+// An address has no checksum, so each command that directs coins to one refuses it if it can have no key,
+// and warns if nobody has used it and it is none of the user's.
 
 func unusedAddressText(address chain.Address) string {
 	return fmt.Sprintf("nobody has used %s yet; if it is mistyped, the coins are lost", address)
@@ -43,7 +45,7 @@ func (o *options) setMinerAddress(s string) error {
 	address, notAddress := chain.ParseAddress(s)
 	if notAddress == nil {
 		o.node.MinerAddress = address
-		return nil
+		return payee.Check(address)
 	}
 	for _, dir := range []string{o.node.DataDir, o.location.NodeKeys, o.env.dataDir()} {
 		if dir == "" {
@@ -56,6 +58,16 @@ func (o *options) setMinerAddress(s string) error {
 		}
 	}
 	return fmt.Errorf("%w, and none of your keys has this name", notAddress)
+}
+
+// checkAllocations refuses coins for an address that can have no key. An allocation of none may be a mark.
+func checkAllocations(allocations map[chain.Address]uint64) error {
+	for _, address := range slices.Sorted(maps.Keys(allocations)) {
+		if err := payee.Check(address); err != nil && allocations[address] > 0 {
+			return err
+		}
+	}
+	return nil
 }
 
 // warnOfUnusedMiner looks at the blocks that the node has at its start, before it can pay the address itself.

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 )
 
 const aboutSending = `
@@ -44,6 +45,9 @@ func newSend(c *cli) *cobra.Command {
 		amount, err := parseUnits(args[1])
 		if err != nil {
 			return usagef("AMOUNT: %w", err)
+		}
+		if err := payee.Check(to); err != nil && amount > 0 {
+			return asUsage(err)
 		}
 		t := chain.Transaction{To: to, Amount: amount, Data: *data}
 		if to == chain.SystemAddress {

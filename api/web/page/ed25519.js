@@ -128,6 +128,17 @@ export function publicKeyOf(seed) {
 }
 
 /**
+ * Reports whether 32 bytes can be a public key, which is a point of order L.
+ * @param {Uint8Array} key
+ */
+export function canBePublicKey(key) {
+  const point = decodePoint(key);
+  if (point === null || point.x === 0n) return false;
+  const product = multiply(L, point);
+  return product.x === 0n && product.y === product.z;
+}
+
+/**
  * Signs a message (RFC 8032 §5.1.6). The time that it takes depends on the key. So it is only for browsers
  * without Ed25519, and for pages that came by plain http, where browsers do not offer it.
  * @param {Uint8Array} seed @param {Uint8Array} message

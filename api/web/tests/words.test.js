@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { balanceSteps, checkReceiver } from "../page/account.js";
+import { publicKeyOf } from "../page/ed25519.js";
 import { addressOf, REGISTER } from "../page/address.js";
 import { downsample, scale, TIME_STEPS } from "../page/chart.js";
 import { withoutBidi } from "../page/dom.js";
@@ -237,7 +238,10 @@ test("a record names its file, also if it has the content", () => {
   assert.equal(recordOf(JSON.stringify({ ...file, other: 1 })).file, undefined);
 });
 
-test("the Pay form pays an ordinary address, but never the system account", () => {
-  checkReceiver(addressOf(new Uint8Array(32).fill(7)));
+test("the Pay form pays an ordinary address, but never the system account or one that can have no key", () => {
+  for (let seed = 0; seed < 8; seed++) checkReceiver(addressOf(publicKeyOf(new Uint8Array(32).fill(seed))));
+  for (const y of [0, 1, 2, 3]) { // of order 4, neutral, no point, and outside the subgroup
+    assert.throws(() => checkReceiver(addressOf(Uint8Array.of(y, ...new Uint8Array(31)))), /No key can have/);
+  }
   assert.throws(() => checkReceiver(REGISTER), /system account/);
 });
