@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/internal/token"
@@ -21,6 +22,15 @@ import (
 func (c *Client) UseLocalToken(dir string) *Client {
 	c.localDir = &dir
 	return c
+}
+
+// IsPrivate reports whether a node has demanded a token in one of the client's calls so far, or whether its address has a
+// password. A file with what the client has read should then be for its owner alone.
+func (c *Client) IsPrivate() bool {
+	if c.list != nil {
+		return slices.ContainsFunc(c.list.clients, (*Client).IsPrivate)
+	}
+	return c.demanded.Load() != nil || c.url != c.base
 }
 
 // access is where a request goes, and with which token.

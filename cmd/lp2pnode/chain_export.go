@@ -41,6 +41,8 @@ type exporter struct {
 	toTip     bool
 	finality  string
 	rangeOnly bool
+
+	access safefile.Access // of both files; set by export
 }
 
 func newChainExport(c *cli) *cobra.Command {
@@ -89,6 +91,8 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	if err != nil {
 		return err
 	}
+	// The chain of a stopped node comes from a private directory, which does not tell whether its API demands a token.
+	e.access = safefile.PublicUnless(info.directory != nil || api.IsPrivate())
 	var src ledger.ExportSource = api
 	if info.directory != nil {
 		src = info.directory.Ledger().ExportSource()
@@ -109,7 +113,7 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 		e.to = max(e.to, final.Height)
 	}
 	bar := e.progress("export")
-	err = writeBlockFile(path, e.out, func(out io.Writer) error { return ledger.ExportBlocks(ctx, src, out, e.from, e.to, bar.show) })
+	err = e.writeBlockFile(path, func(out io.Writer) error { return ledger.ExportBlocks(ctx, src, out, e.from, e.to, bar.show) })
 	bar.end()
 	if err == nil && path != "-" {
 		fmt.Fprintf(e.err, "%s has blocks %d to %d of %s\n", path, e.from, e.to, info)
@@ -154,7 +158,7 @@ func (e *exporter) writeFinality(blocks string, write func(io.Writer) error) (st
 			_ = os.Remove(path) // WriteFunc reports it if the file stays
 		}
 	}
-	return path, safefile.WriteFunc(path, 0o666, func(out io.Writer) error { return export.Pack(out, path, write) })
+	return path, e.access.WriteFunc(path, func(out io.Writer) error { return export.Pack(out, path, write) })
 }
 
 // isFinalityFile reports whether an export wrote a file.
@@ -168,18 +172,18 @@ func isFinalityFile(path string) bool {
 	return bytes.HasPrefix(start, []byte(`{"finality":1,"genesis":"`))
 }
 
-// writeBlockFile lets writeBlocks write to a new file, or to stdout if path is "-". After a reorg it begins
+// writeBlockFile lets writeBlocks write to a new file, or to standard output if path is "-". After a reorg it begins
 // the file again, at most twice.
-func writeBlockFile(path string, stdout io.Writer, writeBlocks func(io.Writer) error) error {
+func (e *exporter) writeBlockFile(path string, writeBlocks func(io.Writer) error) error {
 	write := func(out io.Writer) error {
 		buffered := bufio.NewWriterSize(out, 256<<10)
 		return errors.Join(export.Pack(buffered, path, writeBlocks), buffered.Flush())
 	}
 	if path == "-" {
-		return write(stdout)
+		return write(e.out)
 	}
 	for tries := 1; ; tries++ {
-		if err := safefile.WriteFunc(path, 0o666, write); !errors.Is(err, ledger.ErrExportReorg) || tries == 3 {
+		if err := e.access.WriteFunc(path, write); !errors.Is(err, ledger.ErrExportReorg) || tries == 3 {
 			return err
 		}
 	}

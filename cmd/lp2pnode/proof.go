@@ -64,21 +64,26 @@ func (t proofTarget) check(cmd *cobra.Command, document, receipt string) error {
 	return nil
 }
 
-// write writes a proof, and returns its path. source is the file that the receipt was read from, if any.
-func (t proofTarget) write(document, source string, parts prooffile.Parts, genesis *chain.Params) (string, error) {
+// write writes a proof, and returns its path.
+func (t proofTarget) write(document string, access safefile.Access, parts prooffile.Parts, genesis *chain.Params) (string, error) {
 	proof, err := web.Proof(parts.Receipt, parts.TlogProof, genesis.Canonical())
 	if err != nil {
 		return "", err
 	}
 	path := t.path(document)
-	return path, accessOfCopy(parts.Receipt, source, path).Write(path, proof)
+	return path, access.Write(path, proof)
 }
 
-// addTo writes the proof of the receipt that f describes, with the node's genesis file.
-func (t proofTarget) addTo(ctx context.Context, node *client.Client, f *receiptFile, document string, receipt []byte) error {
+// addTo writes the proof of the receipt that f describes, with the node's genesis file. source is the file that the
+// receipt was read from, or "" if it comes from the node.
+func (t proofTarget) addTo(ctx context.Context, node *client.Client, f *receiptFile, document, source string, receipt []byte) error {
 	genesis, err := node.Genesis(ctx)
+	access := accessOfAnswers(node)
+	if source != "" {
+		access = safefile.ReadersOf(source, t.path(document))
+	}
 	if err == nil {
-		f.Proof, err = t.write(document, f.File, prooffile.Parts{Receipt: receipt}, genesis)
+		f.Proof, err = t.write(document, access, prooffile.Parts{Receipt: receipt}, genesis)
 	}
 	f.File = cmp.Or(f.File, f.Proof)
 	return err
@@ -109,10 +114,10 @@ func (w *waiter) writeProof(ctx context.Context, cmd *cobra.Command, target proo
 	}
 	f := describeReceipt(ctx, w.node, out, r)
 	f.chosen = w.at != ""
-	if err := target.addTo(ctx, w.node, f, documentOf(r), r.Canonical()); err != nil || out == "" {
+	if err := target.addTo(ctx, w.node, f, documentOf(r), "", r.Canonical()); err != nil || out == "" {
 		return f, err
 	}
-	return f, safefile.Write(out, r.Canonical(), 0o666)
+	return f, accessOfAnswers(w.node).Write(out, r.Canonical())
 }
 
 // printProof names the proof of a receipt, if it has one.
@@ -191,7 +196,7 @@ func (p *packer) run(ctx context.Context, path string) error {
 	} else if found.Format != "" && path != "-" {
 		document = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	}
-	written, err := p.target.write(document, path, parts, &rules.Params)
+	written, err := p.target.write(document, accessOfCopy(path, p.target.path(document)), parts, &rules.Params)
 	if err != nil {
 		return err
 	}

@@ -118,7 +118,7 @@ func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, e
 	}
 	f := describeReceipt(ctx, w.node, path, r)
 	f.chosen = w.at != ""
-	return f, safefile.Write(path, r.Canonical(), 0o666)
+	return f, accessOfAnswers(w.node).Write(path, r.Canonical())
 }
 
 // describeReceipt returns what to say about a receipt in a file.

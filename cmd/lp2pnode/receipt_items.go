@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -50,7 +51,7 @@ func newExtract(c *cli) *cobra.Command {
 				_, err := c.out.Write(append(proof, '\n'))
 				return err
 			}
-			if err := accessOfCopy(proof, from, out).Write(out, proof); err != nil {
+			if err := accessOfCopy(from, out).Write(out, proof); err != nil {
 				return err
 			}
 			return c.showf(map[string]string{"file": out, "item": args[1], "receipt_file": from}, "wrote %s\n", out)
@@ -60,16 +61,17 @@ func newExtract(c *cli) *cobra.Command {
 	return c.withJSON(cmd)
 }
 
-// accessOfCopy returns who may read a new file with a receipt that was taken from source. The lines of a
-// log stay as private as they were, whereas any other receipt has only hashes or public records.
-func accessOfCopy(receipt []byte, source, target string) safefile.Access {
-	if !receiptfile.HasLines(receipt) {
-		return safefile.Public
-	}
+// accessOfCopy returns who may read a new file with a receipt that was taken from source.
+func accessOfCopy(source, target string) safefile.Access {
 	if source == "-" {
 		source = os.Stdin.Name()
 	}
 	return safefile.ReadersOf(source, target)
+}
+
+// accessOfAnswers returns who may read a new file with what a node has answered.
+func accessOfAnswers(node *client.Client) safefile.Access {
+	return safefile.PublicUnless(node.IsPrivate())
 }
 
 // warnOfShorterForm names the reservation of a line that its proof cannot carry.

@@ -100,7 +100,7 @@ func (r *recorder) addProof(ctx context.Context, f *receiptFile, receipt *chain.
 		raw, err = parts.Receipt, unread
 	}
 	if err == nil {
-		err = p.target.addTo(ctx, r.node, f, cmp.Or(p.document, documentOf(receipt)), raw)
+		err = p.target.addTo(ctx, r.node, f, cmp.Or(p.document, documentOf(receipt)), r.receipt, raw)
 	}
 	if err != nil {
 		return fmt.Errorf("it is recorded, but has no proof yet (to get it: %s --proof FILE%s): %w", later, r.nodeFlags(), err)

@@ -143,7 +143,10 @@ func (l *listing) run(ctx context.Context) (err error) {
 	case "-":
 		all, err = l.list(ctx, csvTo(l.out))
 	default:
-		err = safefile.WriteFunc(l.csv, 0o666, func(file io.Writer) error {
+		if _, err := l.node.Genesis(ctx); err != nil { // The answer shows whether the node demands a token.
+			return err
+		}
+		err = accessOfAnswers(l.node).WriteFunc(l.csv, func(file io.Writer) error {
 			return export.Pack(file, l.csv, func(text io.Writer) (err error) {
 				all, err = l.list(ctx, csvTo(text))
 				return err

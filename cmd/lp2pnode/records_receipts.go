@@ -13,7 +13,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/input"
-	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // heldReceipts is what a command knows about the directory of --receipts.
@@ -127,7 +126,7 @@ func (l *listing) writeReceipt(ctx context.Context, r client.RecordEntry, final 
 		return err
 	}
 	l.noteReceipt(path, receipt)
-	return safefile.Write(path, receipt.Canonical(), 0o666)
+	return accessOfAnswers(l.node).Write(path, receipt.Canonical())
 }
 
 // checkKeptReceipt returns an error unless a file is a receipt of a transaction that is valid at the node.

@@ -18,6 +18,14 @@ type Access struct {
 // Public is the Access of a file that only the umask restricts.
 var Public = Access{perm: 0o066}
 
+// PublicUnless returns Public, or for private content the Access that admits only the user who writes the file.
+func PublicUnless(isPrivate bool) Access {
+	if isPrivate {
+		return Access{}
+	}
+	return Public
+}
+
 func (a Access) isPublic() bool { return a.perm&0o044 == 0o044 }
 
 // Exceeds reports whether a admits readers whom source does not.

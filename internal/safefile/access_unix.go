@@ -25,16 +25,20 @@ func AccessOf(path string) Access {
 }
 
 // ReadersOf returns the access for a new file at target that repeats the content of source. A directory
-// that keeps users from source counts too, unless target lies below it as well. If source is a pipe or
-// does not exist, the result is zero.
+// that keeps users from source counts too, unless target lies below it as well. If source is a
+// directory, its readers are those who may list and enter it. If it is a pipe or does not exist, the result is zero.
 func ReadersOf(source, target string) Access {
 	source, target = resolve(source), resolve(filepath.Dir(target))
-	if info, err := os.Stat(source); err != nil || !IsFile(info.Mode()) {
+	info, err := os.Stat(source)
+	if err != nil || !IsFile(info.Mode()) && !info.IsDir() {
 		return Access{}
 	}
 	file := AccessOf(source)
 	a := Access{perm: file.perm & 0o066, owner: file.owner, group: file.group}
 	a.narrow(source, 0o4)
+	if info.IsDir() {
+		a.narrow(source, 0o1)
+	}
 	for dir := filepath.Dir(source); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if !strings.HasPrefix(target+"/", dir+"/") {
 			a.narrow(dir, 0o1)

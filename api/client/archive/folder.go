@@ -70,8 +70,8 @@ func versionAfter(folder, last string) string {
 }
 
 // lockFolder returns the empty file for the next version. It replaces what a killed call has left.
-func lockFolder(folder string) (*safefile.Locked, error) {
-	l, err := safefile.LockPartial(filepath.Join(folder, nextName), 0o666)
+func lockFolder(folder string, access safefile.Access) (*safefile.Locked, error) {
+	l, err := access.LockPartial(filepath.Join(folder, nextName))
 	if errors.Is(err, ErrBusy) {
 		return nil, fmt.Errorf("%s %w: wait until that ends, or stop it", folder, ErrBusy)
 	}

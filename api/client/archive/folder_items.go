@@ -88,7 +88,7 @@ func eraseInFolder(ctx context.Context, folder string, items []string) error {
 	if _, err := versionFiles(folder); err != nil {
 		return err
 	}
-	lock, err := lockFolder(folder)
+	lock, err := lockFolder(folder, safefile.Public) // it stays empty
 	if err != nil {
 		return err
 	}

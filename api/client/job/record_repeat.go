@@ -92,7 +92,7 @@ func (r *recording) replaceReceipt(result *Result) error {
 		return err
 	}
 	result.Warning = errorf(CodeRenewed, "the receipt in %s was not valid at the node, as after a reorg or a recovery, so the file has got a new one: replace its copies (the old one is now %s)", r.Receipt, old)
-	return safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)
+	return r.writeReceipt(result.Receipt)
 }
 
 // RenewReceipt lets package archive ask the node about the receipt that a file has.

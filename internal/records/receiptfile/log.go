@@ -2,7 +2,6 @@ package receiptfile
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -104,14 +103,4 @@ func CompareLog(receiptFile, text io.Reader) (fit Fit) {
 		}
 		fit.Begins = true
 	}
-}
-
-// HasLines reports whether a receipt in UTF-8 is the receipt file of a log, or the proof of a line.
-func HasLines(receipt []byte) bool {
-	var first struct {
-		Format record.Format
-		Leaf   struct{ Path string }
-	}
-	_ = json.NewDecoder(bytes.NewReader(receipt)).Decode(&first) // anything else has no format
-	return first.Format == record.Log || first.Format == record.ItemProof && first.Leaf.Path == ""
 }
