@@ -68,7 +68,7 @@ func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted
 	}
 	subject := query["subject"]
 	if name := query["name"]; name != nil {
-		wanted.File, err = hashBody(*name, checked, r.ContentLength, maxFile)
+		wanted.File, err = hashBody(*name, kind, checked, r.ContentLength, maxFile)
 	} else if subject != nil {
 		err = invalid(`query.subject goes with query.name; in JSON, use the field "subject"`)
 	} else {
@@ -99,8 +99,8 @@ func readQuery(raw string) (map[string]*string, error) {
 	return query, nil
 }
 
-// hashBody returns the record of a file. length is its announced size, or -1.
-func hashBody(name string, body *digestReader, length, limit int64) (*record.File, error) {
+// hashBody returns the record of a file. kind is its media type, and length its announced size, or -1.
+func hashBody(name, kind string, body *digestReader, length, limit int64) (*record.File, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func hashBody(name string, body *digestReader, length, limit int64) (*record.Fil
 	}
 	confirmed, err := body.check()
 	if err == nil && !confirmed {
-		err = checkSlips(name, start)
+		err = checkSlips(name, kind, start)
 	}
 	return &file, err
 }

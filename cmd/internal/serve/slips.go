@@ -23,8 +23,12 @@ var (
 )
 
 // checkSlips refuses a body that is plainly not the file of a name, because its record would stay for
-// ever. start has its first startBytes bytes.
-func checkSlips(name string, start []byte) error {
+// ever. kind is its media type, and start has its first startBytes bytes.
+func checkSlips(name, kind string, start []byte) error {
+	if kind == "application/x-www-form-urlencoded" { // curl -d strips line breaks, and --data-binary sends nothing for a missing file
+		return newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is marked as a form, so it may not be the file: "+
+			"upload it as curl -X POST -T FILE does, or send the header Content-Type: application/octet-stream, or Content-Digest")
+	}
 	if formStart.Match(start) {
 		return newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is a form, not the file: send the file's bytes alone, as curl -X POST -T FILE does; %s", ifIntended)
 	}

@@ -55,6 +55,23 @@ func TestBodyThatIsNotTheFileIsRefused(t *testing.T) {
 	}
 }
 
+func TestUploadThatIsMarkedAsAFormNeedsADigest(t *testing.T) {
+	const text = `{"text":"a"}`
+	for _, kind := range []string{"application/x-www-form-urlencoded", "Application/X-WWW-Form-Urlencoded; charset=UTF-8"} {
+		form, digest := http.Header{"Content-Type": {kind}}, http.Header{"Content-Digest": {sum256(text)}}
+		for _, c := range []struct{ name, got, want string }{
+			{"an upload", statusOf("name=a", text, form, nil), "415 invalid_request"},
+			{"an empty upload", statusOf("name=a", "", form, nil), "415 invalid_request"},
+			{"an upload with a digest", statusOf("name=a", text, form, digest), "200"},
+			{"JSON", statusOf("", text, form, nil), "200"},
+		} {
+			if c.got != c.want {
+				t.Errorf("%s as %s: want %s, got %s", c.name, kind, c.want, c.got)
+			}
+		}
+	}
+}
+
 func TestDigestsAreChecked(t *testing.T) {
 	const body, differs, malformed = `{"text":"a"}`, "400 digest_mismatch", "400 invalid_request"
 	long := sha512.Sum512([]byte(body))
