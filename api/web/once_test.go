@@ -117,6 +117,26 @@ func TestSubjectGetsAnEarlierVersionAgainButNoRepetition(t *testing.T) {
 	n.checkRecordsOfClerk(draft, final, draft)
 }
 
+func TestPageAsksBeforeAnEmptyFileSupersedesADocument(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t)
+	b.openAsClerk(n.url + "/")
+	eval[bool](b, `(window.confirm = () => false, true)`)
+	offer := func(name, content string) {
+		b.forget(".items")
+		b.choose("#findfile", name, []byte(content))
+		b.await(`document.querySelector(".offer")`)
+		b.paste(".offer input", testSubject)
+		b.press(name, ".record")
+	}
+	offer("draft.txt", "draft")
+	b.await(`document.querySelector('[data-state="recorded"]') && !document.querySelector(".offer")`)
+	offer("empty.txt", "")
+	b.awaitText("main", "Nothing was sent, because the file is empty.")
+	draft, _ := version("draft").Encode()
+	n.checkRecordsOfClerk(draft)
+}
+
 func TestFolderKeepsItsRootAcrossReloads(t *testing.T) {
 	tier.Need(t, tier.Long)
 	b := openTab(t, desktopWidth, desktopHeight)

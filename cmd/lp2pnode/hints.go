@@ -34,6 +34,7 @@ var hints = []hint{
 	{hasType[*tls.CertificateVerificationError], advise("check this machine's clock, and ask the server's operator for a valid certificate"), exitFailure},
 
 	{hasJobCode(job.CodeOptions, job.CodeUnreadable, job.CodeEmpty, job.CodeReceiptFile, job.CodeIgnored), nil, exitUsage},
+	{hasJobCode(job.CodeEmptyVersion), advise("if it is meant to be empty, pass --allow-empty"), exitUsage},
 	{hasJobCode(job.CodeCannotEmbed), advise("leave out --embed"), exitUsage},
 	{hasJobCode(job.CodeTooLarge), advise("leave out --embed"), exitFailure},
 	{hasJobCode(job.CodeHidden), advise("to publish it, pass --hidden"), exitFailure},

@@ -55,7 +55,7 @@ func (r *recorder) newRequest(cmd *cobra.Command, args []string) (*recordRequest
 		return nil, usagef("--receipts is empty: pass the folder for the receipt files")
 	}
 	q := &recordRequest{RecordOptions: job.RecordOptions{
-		Text: r.text, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again,
+		Text: r.text, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again, AllowEmpty: r.allowEmpty,
 		Lines: r.batch.lines, Receipt: r.receipt, Receipts: r.batch.receipts,
 	}}
 	if len(args) > 1 {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 func TestSlipsAreNotRecordedWithoutAWord(t *testing.T) {
@@ -24,6 +27,26 @@ func TestSlipsAreNotRecordedWithoutAWord(t *testing.T) {
 			t.Errorf("%s: want no warning, got %s", line, out)
 		}
 	}
+}
+
+func TestEmptyInputSupersedesADocumentOnlyIfTheUserSaysSo(t *testing.T) {
+	d := newDesk(t, func(cfg *node.Config) { cfg.Mine = true }) // so it needs no peers; it does not run
+	for name, content := range map[string]string{"report": "figures", "empty": "", "blank": "\n"} {
+		write(t, filepath.Join(d.dir, name), content)
+	}
+	const refusal = `^lp2pnode: nothing is recorded[^\n]*would supersede[^\n]*--allow-empty`
+	d.want("record @report", exitSuccess, "pending")
+	unnamed := d.last
+	d.want("record @empty --subject report", exitSuccess, "warning: .*is empty")
+	d.want("record @report --subject report", exitSuccess, "pending")
+	for range 2 { // while the documents are pending, and when they are in a block
+		d.want("record @empty --subject report", exitUsage, refusal)
+		d.want("record @blank --subject report --again", exitUsage, refusal)
+		d.want("record @empty --subject "+unnamed, exitUsage, refusal)
+		d.mine(1)
+	}
+	d.want("record @empty --subject report --allow-empty", exitSuccess, "^transaction")
+	d.want("record @empty --subject report", exitSuccess, "sent this file before")
 }
 
 func TestFailedIgnoreListStopsPublicRecordsAndWarnsOfAnArchive(t *testing.T) {

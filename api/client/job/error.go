@@ -13,21 +13,22 @@ type Code string
 
 // The codes of [Record].
 const (
-	CodeOptions     Code = "options"      // the options contradict each other, or one has an invalid value
-	CodeUnreadable  Code = "unreadable"   // the file or directory cannot be read
-	CodeChanged     Code = "changed"      // the file changed while it was read
-	CodeCannotEmbed Code = "cannot_embed" // the content is larger than any chain accepts
-	CodeTooLarge    Code = "too_large"    // the content is larger than this chain accepts
-	CodeEmpty       Code = "empty"        // the directory has no file to record; as a warning, the input has no bytes
-	CodeSkipped     Code = "skipped"      // an entry of a directory is a link, or no regular file
-	CodeHidden      Code = "hidden"       // an entry of a directory is hidden
-	CodeIgnored     Code = "ignored"      // an ignore list was meant to keep a file out, but does not
-	CodeIncomplete  Code = "incomplete"   // some files of the directory could not be recorded
-	CodeReceiptFile Code = "receipt_file" // the receipt file has other content, or its directory is missing
-	CodeNoReceipt   Code = "no_receipt"   // the record is in the chain, but its receipt is not in the file yet
-	CodeSuperseded  Code = "superseded"   // warning: the reused record is replaced or withdrawn
-	CodeRenewed     Code = "renewed"      // warning: the receipt in the file was not valid at the node, and is replaced
-	CodeBehind      Code = "behind"       // the subject may be the id of a transaction that the node does not have yet
+	CodeOptions      Code = "options"       // the options contradict each other, or one has an invalid value
+	CodeUnreadable   Code = "unreadable"    // the file or directory cannot be read
+	CodeChanged      Code = "changed"       // the file changed while it was read
+	CodeCannotEmbed  Code = "cannot_embed"  // the content is larger than any chain accepts
+	CodeTooLarge     Code = "too_large"     // the content is larger than this chain accepts
+	CodeEmpty        Code = "empty"         // the directory has no file to record; as a warning, the input has no bytes
+	CodeEmptyVersion Code = "empty_version" // an empty input would supersede a document that has content
+	CodeSkipped      Code = "skipped"       // an entry of a directory is a link, or no regular file
+	CodeHidden       Code = "hidden"        // an entry of a directory is hidden
+	CodeIgnored      Code = "ignored"       // an ignore list was meant to keep a file out, but does not
+	CodeIncomplete   Code = "incomplete"    // some files of the directory could not be recorded
+	CodeReceiptFile  Code = "receipt_file"  // the receipt file has other content, or its directory is missing
+	CodeNoReceipt    Code = "no_receipt"    // the record is in the chain, but its receipt is not in the file yet
+	CodeSuperseded   Code = "superseded"    // warning: the reused record is replaced or withdrawn
+	CodeRenewed      Code = "renewed"       // warning: the receipt in the file was not valid at the node, and is replaced
+	CodeBehind       Code = "behind"        // the subject may be the id of a transaction that the node does not have yet
 )
 
 // The codes of [Withdraw], beside CodeOptions and CodeSuperseded.

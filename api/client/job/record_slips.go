@@ -1,15 +1,15 @@
 package job
 
 import (
-	"bytes"
-	"errors"
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/emptyinput"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -51,7 +51,7 @@ func (r *recording) refuseMisses(check *walk.IgnoreCheck) error {
 }
 
 // shortBytes is the greatest size of a file whose content warnOfContent looks at.
-const shortBytes = 512
+const shortBytes = emptyinput.MaxBytes
 
 // contentStart is the first shortBytes bytes of a file.
 type contentStart []byte
@@ -75,17 +75,14 @@ func (r *recording) warnOfContent(one *item) {
 	if one.short == nil || r.isFile() && one.subject == "" {
 		return
 	}
-	var what string
-	switch text, format := strings.TrimSpace(string(one.short)), packed.Format(one.short); {
-	case len(one.short) == 0:
-		what = "is empty, so the record is of a file without bytes"
-	case text == "":
-		what = "has only white space"
-	case packed.Readable(format) && isAtEnd(packed.Unpack(format, bytes.NewReader(one.short))):
-		what = "is an empty file compressed with " + format
-	case !r.isFile() && isLocalFile(text):
+	what := emptyinput.Describe(one.short)
+	if what != "" && r.AllowEmpty {
+		return
+	}
+	if text := strings.TrimSpace(string(one.short)); what == "" && !r.isFile() && isLocalFile(text) {
 		what = fmt.Sprintf("has the name %q instead of that file's content", text)
-	default:
+	}
+	if what == "" {
 		return
 	}
 	if one.subject != "" {
@@ -94,9 +91,23 @@ func (r *recording) warnOfContent(one *item) {
 	r.warn(errorf(CodeEmpty, "%s %s: check whether the program that writes it has failed", r.Path, what))
 }
 
-func isAtEnd(r io.Reader) bool {
-	_, err := io.ReadFull(r, make([]byte, 1))
-	return errors.Is(err, io.EOF)
+// checkEmpty refuses an empty input that would supersede a document with content.
+func (r *recording) checkEmpty(ctx context.Context, one *item) error {
+	if r.AllowEmpty || one.subject == "" || one.short == nil {
+		return nil
+	}
+	what := emptyinput.Describe(one.short)
+	if what == "" {
+		return nil
+	}
+	if _, err := r.sender.Rules(ctx); err != nil { // a Sender may choose its key only now
+		return err
+	}
+	err := CheckEmptyVersion(ctx, r.node, r.sender.Address(), one.subject, record.Parse(one.data).File)
+	if codeOf(err) == CodeEmptyVersion {
+		return errorf(CodeEmptyVersion, "nothing is recorded, because %s %s, and %w: check whether the program that writes it has failed", r.Path, what, err)
+	}
+	return err
 }
 
 // isLocalFile looks only below the working directory, because a stream may come from anybody, and

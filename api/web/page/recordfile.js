@@ -249,8 +249,25 @@ export async function showFile(field, row, file, signal) {
       if (await field.inTurn(signal, () => hashFile(row, file, "Checking that it has not changed…")) !== sha256) {
         throw new Unreadable(name, CHANGED);
       }
+      if (subject) await confirmEmptyVersion(file, sha256, subject, sender.key.address);
       await showSettled(field, row, (await sendOrders(row, sender, [order], signal)).id);
     }, () => row.run(lookUp));
   };
   await row.run(lookUp);
+}
+
+/**
+ * Throws an error if a file is empty or has only white space, may supersede a document with content, and the user does not agree.
+ * @param {File} file @param {string} sha256 @param {string} subject @param {string} from
+ */
+async function confirmEmptyVersion(file, sha256, subject, from) {
+  if (file.size > 512 || (await file.text()).trim() !== "") return;
+  const { organisation, pending } = await get("/v1/accounts/" + from);
+  const { record: last, behind } = await firstRecord({ subject, from: organisation ?? from, order: "newest" }, (r) => r.standing.status !== "stolen");
+  const hasContent = last?.file ? last.file.size > 0 && last.file.sha256 !== sha256 : last && !last.withdrawal;
+  const namesRecord = !last && /^[0-9a-f]{64}$/.test(subject); // by its id
+  const maySupersede = hasContent || namesRecord || behind || pending > 0;
+  if (maySupersede && !window.confirm(`${quoted(file.name, 60)} is empty, and supersedes any document about ${quoted(subject, 60)}. Record it anyway?`)) {
+    throw new Error("Nothing was sent, because the file is empty.");
+  }
 }

@@ -24,7 +24,7 @@ func (s *Server) itemRequest(r *http.Request) (proof, error) {
 	if err != nil {
 		return nil, err
 	}
-	leaf, err := newLeaf(wanted)
+	leaf, err := newLeaf(wanted.Record)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -19,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/records/emptyinput"
 )
 
 const (
@@ -48,9 +50,15 @@ func requestKey(h http.Header) (chain.Hash, error) {
 	return sha256.Sum256([]byte(key)), nil
 }
 
+// recordOrder is what a request asks for.
+type recordOrder struct {
+	record.Record
+	emptiness string // how its file is empty, or "" if that has content or the request allows it
+}
+
 // readRecord returns the record that a request asks for. With a name in its query, the body is a
 // file. Otherwise it is JSON. Errors are of type *problem.
-func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted record.Record, err error) {
+func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted recordOrder, err error) {
 	query, err := readQuery(r.URL.RawQuery)
 	if err != nil {
 		return wanted, err
@@ -66,19 +74,24 @@ func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted
 	if err != nil {
 		return wanted, err
 	}
+	var start startWriter
 	subject := query["subject"]
 	if name := query["name"]; name != nil {
-		wanted.File, err = hashBody(*name, kind, checked, r.ContentLength, maxFile)
+		wanted.File, err = hashBody(*name, kind, checked, &start, r.ContentLength, maxFile)
 	} else if subject != nil {
 		err = invalid(`query.subject goes with query.name; in JSON, use the field "subject"`)
 	} else {
-		wanted, subject, err = readJSON(checked, 6*maxData+4096) // an escape has 6 bytes
+		wanted.Record, subject, err = readJSON(checked, 6*maxData+4096) // an escape has 6 bytes
 	}
 	if err != nil || subject == nil {
 		return wanted, err
 	}
 	if wanted.Subject, err = record.CleanSubject(*subject); err != nil {
 		return wanted, invalid("subject: %v", err)
+	}
+	hasWholeFile := wanted.File != nil && wanted.File.Size == uint64(len(start)) // JSON has that only for the size 0
+	if hasWholeFile && query["allow_empty"] == nil {
+		wanted.emptiness = emptyinput.Describe(start)
 	}
 	return wanted, nil
 }
@@ -91,16 +104,19 @@ func readQuery(raw string) (map[string]*string, error) {
 	}
 	query := map[string]*string{}
 	for name, given := range values {
-		if name != "name" && name != "subject" || len(given) != 1 {
-			return nil, invalid("query: want name and subject, each at most once, got %.40q", name)
+		if !slices.Contains([]string{"name", "subject", "allow_empty"}, name) || len(given) != 1 {
+			return nil, invalid("query: want name, subject and allow_empty, each at most once, got %.40q", name)
+		}
+		if name == "allow_empty" && given[0] != "true" {
+			return nil, invalid("query.allow_empty: want true, got %.40q: otherwise leave it out", given[0])
 		}
 		query[name] = &given[0]
 	}
 	return query, nil
 }
 
-// hashBody returns the record of a file. kind is its media type, and length its announced size, or -1.
-func hashBody(name, kind string, body *digestReader, length, limit int64) (*record.File, error) {
+// hashBody returns the record of a file, and fills start. kind is its media type, and length its announced size, or -1.
+func hashBody(name, kind string, body *digestReader, start *startWriter, length, limit int64) (*record.File, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
@@ -108,8 +124,7 @@ func hashBody(name, kind string, body *digestReader, length, limit int64) (*reco
 	if length > limit {
 		return nil, tooLarge
 	}
-	var start startWriter
-	file, err := record.HashFile(name, io.TeeReader(io.LimitReader(body, limit+1), &start))
+	file, err := record.HashFile(name, io.TeeReader(io.LimitReader(body, limit+1), start))
 	if err != nil {
 		return nil, cutOff(err)
 	}
@@ -118,7 +133,7 @@ func hashBody(name, kind string, body *digestReader, length, limit int64) (*reco
 	}
 	confirmed, err := body.check()
 	if err == nil && !confirmed {
-		err = checkSlips(name, kind, start)
+		err = checkSlips(name, kind, *start)
 	}
 	return &file, err
 }

@@ -16,7 +16,8 @@ import (
 // dataOf returns the data that a request would record, on a chain that takes 300 bytes.
 func dataOf(query, mediaType string, body io.Reader) (record.Record, string, error) {
 	r := &http.Request{URL: &url.URL{RawQuery: query}, Header: http.Header{"Content-Type": {mediaType}}, ContentLength: -1}
-	wanted, err := readRecord(r, body, 300, 100)
+	order, err := readRecord(r, body, 300, 100)
+	wanted := order.Record
 	if err != nil {
 		return wanted, "", err
 	}

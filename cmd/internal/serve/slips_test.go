@@ -137,6 +137,24 @@ func TestRefusedBodyLeavesTheRequestKeyFree(t *testing.T) {
 	w.wantRecords(1)
 }
 
+func TestEmptyFileSupersedesADocumentOnlyIfTheRequestSaysSo(t *testing.T) {
+	w := newWorld(t, nil)
+	post := func(key, query, body string) answer {
+		return w.call(http.MethodPost, "/v1/records"+query, body, "Idempotency-Key", key)
+	}
+	const upload = "?name=a&subject=report"
+	described := fmt.Sprintf(`{"file":{"name":"a","size":0,"sha256":"%x"},"subject":"report"}`, sha256.Sum256(nil))
+	w.valid(post("first", upload, ""))
+	w.valid(post("second", upload, "figures"))
+	w.valid(post("first", upload, ""))
+	for _, a := range []answer{post("k", upload, ""), post("k", upload, "\n"), post("k", "", described), post("k", upload+"&allow_empty=false", "")} {
+		w.wantProblem(a, http.StatusBadRequest, "invalid_request")
+	}
+	w.wantRecords(2)
+	w.valid(post("k", "?allow_empty=true", described))
+	w.wantRecords(3)
+}
+
 func FuzzDigest(f *testing.F) {
 	f.Add(sum256("abc"), "abc")
 	f.Add("md5=:kAFQmDzST7DWlj99KOF/cg==:;a, x", "abc")
