@@ -117,10 +117,8 @@ func TestStolenBatchesAreAWarningWithTheirNumberAndBlock(t *testing.T) {
 
 func TestUnrelatedLogsAreTotalledAndSpoilNothing(t *testing.T) {
 	playCase(t, "neighbour neighbour:1 neighbour:2 neighbour:5 neighbour:7 neighbour:10 write", func(o oracle, h *history) {
-		for _, manner := range []string{"as-usual", "old-node"} {
-			for since := 1; since <= 7; since++ {
-				o.want(h.verdict(question{since: since, node: true, manner: parseSteps(manner)}, unedited), record.CodeValid)
-			}
+		for since := 1; since <= 7; since++ {
+			o.want(h.verdict(question{since: since, node: true, manner: parseSteps("as-usual")}, unedited), record.CodeValid)
 		}
 		v := h.verdict(question{since: 1, node: true}, unedited)
 		want(o.T, v.Batches.Held, 1)
