@@ -167,9 +167,10 @@ type rotation struct {
 	dated, followed string // the layout of the names of a program without a fixed one, and their pattern
 
 	// An ordinary setup names its files by the clock of its program, which skips so much time before each rotation.
-	interval   time.Duration
-	packsLater bool   // A closed file is compressed only after the first lines of the next one.
-	limit      string // the case in docs/limits.md that excuses its faults, or ""
+	interval        time.Duration
+	packsLater      bool   // A closed file is compressed only after the first lines of the next one.
+	packsPartsLater bool   // the same, but only for a file that was renamed
+	limit           string // the case in docs/limits.md that excuses its faults, or ""
 
 	limitsOnlyAudits bool // The follower has to be faultless all the same.
 }

@@ -31,7 +31,7 @@ const (
 
 // The cases of docs/limits.md that excuse a setup.
 const (
-	limitOfDatedName     = "the program renames a dated file to a rising counter or to a time"
+	limitOfCounter       = "renames a dated file to a rising counter and does not compress it"
 	limitOfUnrelatedName = "the running file's name is unrelated to the dated ones"
 	limitOfAudits        = "differ in more than their numbers"
 )
@@ -65,7 +65,7 @@ var ordinarySetups = []rotation{
 	namedByTime("a directory for a run within its day", "2006-01-02/15-04-05/audit.csv", "*/*/audit.csv", thriceADay),
 	namedByTime("a directory for a run with a prefix", "run-20060102T150405/audit.csv", "run-*/audit.csv", thriceADay),
 
-	limited(limitOfDatedName, renamedWithinItsDay("Log4j with a dated name", func(d *disk, _ string) {
+	limitedInAudits(limitOfCounter, renamedWithinItsDay("Log4j with a dated name", func(d *disk, _ string) {
 		d.pack(d.replace(d.nextPart("web-2006-01-02.log.%d")), false)
 	})),
 	limited(limitOfUnrelatedName, renamedFrom("Logback with an unrelated name", "log_info.log", "log*info*.log", func(d *disk) string {
@@ -80,6 +80,21 @@ var ordinarySetups = []rotation{
 
 	renamedWithinItsDirectory("logrotate in a dated directory", shiftAndCompress),
 	renamedWithinItsDirectory("logrotate in a dated directory with delaycompress", shiftAndCompressLater),
+
+	limitedInAudits(limitOfCounter, packedAfterTheNextLine("Log4j with a counter before the extension", func(d *disk) string {
+		return d.nextPart("web-2006-01-02-%d.log")
+	})),
+	packedAfterTheNextLine("lumberjack with a dated name", func(d *disk) string {
+		return d.now().Format("web-2006-01-02-2006-01-02T15-04-05.000.log")
+	}),
+}
+
+// packedAfterTheNextLine is renamedWithinItsDay for a program that compresses each part in the background, so that
+// the part may be newer than the running file. The last file of a day stays as it is.
+func packedAfterTheNextLine(name string, next func(*disk) string) rotation {
+	s := renamedWithinItsDay(name, func(d *disk, _ string) { d.replace(next(d)) })
+	s.packsPartsLater = true
+	return s
 }
 
 func shiftAndRename(d *disk, name string) {

@@ -169,7 +169,7 @@ func (s *followed) rotate() {
 	if s.IntN(4) > 0 || len(s.script) > 0 {
 		s.write()
 	}
-	if s.scheme.packsLater {
+	if s.scheme.packsLater || s.scheme.packsPartsLater && closed.path != closed.first {
 		s.pack(closed, false)
 	}
 }
@@ -282,7 +282,7 @@ func (s *followed) run(t *testing.T, began time.Time, suffix string, padding int
 		if s.scheme.limit == "" || s.scheme.limitsOnlyAudits {
 			lost = s.check()
 		}
-		if s.scheme.limit == "" {
+		if s.scheme.limit == "" || s.scheme.limit == limitOfCounter && suffix != "" {
 			s.audit(lost)
 		} else {
 			s.checkWithinLimit()

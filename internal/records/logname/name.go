@@ -63,12 +63,15 @@ type Name struct {
 	base string                 // without the suffix of a compression
 	keys [len(readings)][]int64 // its numbers, the most significant first; nil if a reading does not apply
 	run  run                    // zero if it is Dated
+
+	isCompressed bool
 }
 
 // Parse reads a path.
 func Parse(file string) Name {
+	isCompressed := file != Uncompressed(file)
 	file = filepath.ToSlash(Uncompressed(file))
-	n := Name{Dir: path.Dir(file), base: word.ReplaceAllStringFunc(path.Base(file), numberMonth)}
+	n := Name{Dir: path.Dir(file), base: word.ReplaceAllStringFunc(path.Base(file), numberMonth), isCompressed: isCompressed}
 	start := n.readDate(n.base)
 	last := yearless.FindStringSubmatchIndex(n.base)
 	switch {
@@ -169,6 +172,33 @@ func (n Name) IsRotationOf(log Name) bool {
 	}
 	isSeparated := n.prefix == "" || strings.TrimRight(n.prefix, "._ -") != n.prefix // unlike app2.log
 	return n.Family == log.base && isSeparated && (!log.Dated || n.Dir == log.Dir)
+}
+
+// IsPartOf reports whether the name adds a counter or a time to the dated name of a log, before or after its extension.
+// That alone gives no order: Log4j 2 renames each full file to a part, whereas winston goes on in the next part.
+func (n Name) IsPartOf(log Name) bool { return n.addedTo(log) != "" }
+
+// addedTo returns what follows the stem of a log's name in the name of its part, or "" for any other name.
+func (n Name) addedTo(log Name) string {
+	if !n.Dated || n.Kind != log.Kind || n.Dir != log.Dir || len(n.base) <= len(log.base) {
+		return ""
+	}
+	stem := log.base
+	if extension := path.Ext(stem); !digits.MatchString(extension) {
+		stem = strings.TrimSuffix(stem, extension)
+	}
+	added, hasStem := strings.CutPrefix(n.base, stem)
+	if !hasStem || !strings.ContainsAny(added[:1], "._- ") {
+		return ""
+	}
+	return added
+}
+
+// wasRenamedFrom reports whether the name is that of a part which is older than the log. A program adds a second date
+// only when it renames a file, as lumberjack does, and it compresses no part while an older one stays uncompressed.
+func (n Name) wasRenamedFrom(log Name) bool {
+	added := n.addedTo(log)
+	return added != "" && (n.isCompressed && !log.isCompressed || Parse(added).Dated)
 }
 
 // IsBeside reports whether two names are in one directory, or in two that differ only in their dates.

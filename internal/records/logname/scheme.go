@@ -102,6 +102,10 @@ func (s Scheme) Compare(a, b Name) (agreed Order) {
 		return Unknown
 	case a.base == b.base && !a.Dated:
 		return Same
+	case a.wasRenamedFrom(b):
+		return Older
+	case b.wasRenamedFrom(a):
+		return Newer
 	}
 	for i, isOut := range s.ruledOut[a.Kind] {
 		if isOut || a.keys[i] == nil || b.keys[i] == nil {

@@ -35,6 +35,7 @@ func sortByAge(files []listed) {
 
 // sortKind sorts the files of one rotation, which are in the order of their times. Those times decide in
 // which direction a counter goes: logrotate gives the highest number to the oldest file, and Log4j to the newest.
+// They also decide whether a dated file comes before or after its parts.
 func sortKind(byTime []named) []named {
 	var names []logname.Name
 	for _, f := range byTime {
@@ -51,7 +52,7 @@ func sortKind(byTime []named) []named {
 		tests = append(tests, timesAgreeApartFromCompression)
 	}
 	for _, agrees := range tests {
-		for _, order := range [][]named{falling, rising} {
+		for _, order := range [][]named{falling, rising, partsFirst(rising)} {
 			if agrees(order) {
 				return order
 			}
@@ -63,11 +64,25 @@ func sortKind(byTime []named) []named {
 	return byTime
 }
 
+// partsFirst moves each file behind its parts, which is the order of a program that renames its full files. A
+// compressed file stays before an uncompressed part, in which its program has gone on.
+func partsFirst(rising []named) []named {
+	files := slices.Clone(rising)
+	for i := 1; i < len(files); i++ {
+		hasGoneOn := isCompressed(files[i-1]) && !isCompressed(files[i])
+		if files[i].name.IsPartOf(files[i-1].name) && !hasGoneOn {
+			files[i-1], files[i] = files[i], files[i-1]
+		}
+	}
+	return files
+}
+
+func isCompressed(f named) bool { return f.path != logname.Uncompressed(f.path) }
+
 func timesAgree(files []named) bool { return slices.IsSortedFunc(files, compareTimes) }
 
 func timesAgreeApartFromCompression(files []named) bool {
-	isPlain := func(f named) bool { return f.path == logname.Uncompressed(f.path) }
-	isCompressed := func(f named) bool { return !isPlain(f) }
+	isPlain := func(f named) bool { return !isCompressed(f) }
 	return timesAgree(slices.DeleteFunc(slices.Clone(files), isPlain)) && timesAgree(slices.DeleteFunc(slices.Clone(files), isCompressed))
 }
 
