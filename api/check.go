@@ -24,6 +24,7 @@ type verifyInput struct {
 	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
 	Text     string   `query:"text" doc:"text that must be on record"`
 	Current  bool     `query:"current" doc:"require that the record is neither replaced nor withdrawn nor of a stolen key"`
+	Accept   []string `query:"accept" doc:"codes of findings whose reason you know, with commas between them; stolen and log_forked are then only warnings"`
 	Body     canonicalJSON[chain.Receipt]
 }
 
@@ -56,6 +57,9 @@ func (in *verifyInput) options() (o record.Options, err error) {
 			return o, fmt.Errorf("query.trust: %w", err)
 		}
 		o.Trust = &hash
+	}
+	if o.Accept, err = record.ParseAccept(in.Accept); err != nil {
+		return o, fmt.Errorf("query.accept: %w", err)
 	}
 	for _, text := range in.Recovery {
 		hash, err := people.Hash(text)

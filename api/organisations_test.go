@@ -196,8 +196,12 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 	}
 	var check client.ReceiptCheck
 	_, raw := postJSON(t, url+"/v1/receipts/verify?trust="+receipt.Tip.Hash.String(), receipt.Canonical())
-	if err := json.Unmarshal(raw, &check); err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
+	if err := json.Unmarshal(raw, &check); err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || check.Proved || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
 		t.Errorf("got %+v, %v", check, err)
+	}
+	for query, want := range map[string]string{"accept=erased,stolen": `"result":"VALID"`, "accept=stolen&current": `"result":"NOT VALID"`, "accept=differs": "query.accept: want stolen"} {
+		_, body := postJSON(t, url+"/v1/receipts/verify?"+query, receipt.Canonical())
+		wantParts(t, body, want)
 	}
 	_, body := postJSON(t, url+"/v1/receipts/verify?from=south", receipt.Canonical())
 	wantParts(t, body, "NOT VALID: stolen: the record is not from south")

@@ -207,6 +207,10 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 			b.choose("#genesisfile", "genesis.json", n.Rules().Params.Canonical())
 		}
 		b.choose("#receiptfile", "receipt.json", receipt.Canonical())
+		if !offline {
+			b.awaitText("#verdict", "NOT VALID: stolen: ")
+			eval[bool](b, `(document.querySelector("#acceptstolen").click(), true)`)
+		}
 		b.awaitText("#verdict", end)
 		b.checkCertificate(end, notice)
 	})

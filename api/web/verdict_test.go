@@ -100,6 +100,9 @@ const enterReceipt = `async (receipt, options, path) => {
 		if ($("#demand" + name).value !== (options?.[name] ?? "")) type($("#demand" + name), options?.[name]);
 	}
 	if ($("#demandcomplete").checked !== Boolean(options?.complete)) $("#demandcomplete").click();
+	for (const code of ["stolen", "erased", "log_restarted", "log_forked"]) {
+		if ($("#accept" + code).checked !== (options?.accept ?? "").includes(code)) $("#accept" + code).click();
+	}
 	if (options?.trust && $("#trust")) type($("#trust"), options.trust);
 	return $("#verdict, #result .error").textContent;
 }`

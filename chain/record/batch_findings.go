@@ -44,10 +44,11 @@ func (r *report) addOfItems(result Result, code Code, detail any) {
 func (r *report) checkItems() {
 	c := r.items
 	switch {
-	case c.Erased > 0 && c.Complete:
-		r.addOfItems(NotValid, CodeErased, nil)
-	case c.Erased > 0:
+	case c.Erased == 0:
+	case c.isAboutIntactFile() && !c.Complete:
 		r.addOfItems(Valid, CodeErased, nil)
+	default:
+		r.addOfItems(c.ResultOf(CodeErased), CodeErased, nil)
 	}
 	if c.Erased > 0 && c.Erased == c.Items {
 		r.addOfItems(NotProved, CodeAllErased, nil)
@@ -56,7 +57,7 @@ func (r *report) checkItems() {
 	r.checkDifferences()
 	r.checkCoverage()
 	if c.log.restarted {
-		r.addOfItems(Valid, CodeLogRestarted, nil)
+		r.addOfItems(c.ResultOf(CodeLogRestarted), CodeLogRestarted, nil)
 	}
 	if c.Format == Log {
 		r.checkLongerLines()
@@ -65,6 +66,14 @@ func (r *report) checkItems() {
 		c.log.repeated.add(c.number)
 		r.addOfItems(Valid, CodeLineExtended, nil)
 	}
+}
+
+// isAboutIntactFile reports whether the user has passed one file that equals an item of an archive, so that erased items
+// do not concern it. A file with another name than its item may have been put in the place of an erased one.
+func (c *comparison) isAboutIntactFile() bool {
+	isStream := c.ContentPath == "" || c.ContentPath == "stdin" // which has no name
+	mayStandIn := c.renamed && !isStream && c.FileName == ""
+	return c.Item != "" && !mayStandIn
 }
 
 func (r *report) checkDemandsOfItems() {

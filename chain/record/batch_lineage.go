@@ -72,10 +72,10 @@ func (r *report) checkBatchName() {
 	}
 }
 
-// checkFork notes an earlier branch of a log, and applies Options.Current.
+// checkFork notes an earlier branch of a log.
 func (r *report) checkFork() {
 	if l := r.lineage(); l != nil && l.Fork != (chain.Hash{}) {
-		r.add(r.unlessCurrent(NotValid), CodeLogForked, nil)
+		r.add(r.ResultOf(CodeLogForked), CodeLogForked, nil)
 	}
 }
 

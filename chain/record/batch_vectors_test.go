@@ -60,6 +60,11 @@ func (v batchVector) given(o given) batchVector { v.Options = o; return v }
 
 func (v batchVector) erasing(n uint64) batchVector { v.Erased = n; return v }
 
+// accepting adds the option that accepts a finding.
+func (v batchVector) accepting(code record.Code) batchVector {
+	return v.given(given{"accept": string(code)})
+}
+
 func (v batchVector) file(path, text string) batchVector {
 	v.Content = &content{path, []byte(text)}
 	return v
@@ -217,7 +222,15 @@ func (s *batchSamples) archiveVectors() []batchVector {
 		verdictOn("archive: one of two names with the same NFC", whole, proved).file("twins/\u00e9", "composed"),
 		verdictOn("archive: one file in the place of another", whole, always(differs)).file("/home/2025/report.txt", report).finds(record.Changed, "2025/report.txt", 0),
 		verdictOn("archive: one foreign file", whole, always(differs)).file("copy.txt", "foreign"),
-		verdictOn("archive: erased, and the file is gone", without, provedWith(record.CodeErased)).dir("2024/report.txt", "-").erasing(1),
+		verdictOn("archive: erased, and the file is gone", without, provedWith(record.CodeErased)).dir("2024/report.txt", "-").erasing(1).accepting(record.CodeErased),
+		verdictOn("archive: erased, the file is gone, and that is not accepted", without, always(no+"#erased")).dir("2024/report.txt", "-").erasing(1),
+		verdictOn("archive: erased, and nothing is compared", without, always(no+"#erased")).erasing(1),
+		verdictOn("archive: one file, and another is erased", without, provedWith(record.CodeErased)).file("/home/2025/report.txt", "next report\n").erasing(1),
+		verdictOn("archive: one file, another is erased, and none may be", without, always(no+"#erased")).file("/home/2025/report.txt", "next report\n").erasing(1).
+			given(given{"complete": "true"}),
+		verdictOn("archive: a file under a new name, and another is erased", without, always(no+"#erased")).file("/home/copy.txt", "next report\n").erasing(1),
+		verdictOn("archive: a file under a new name with its path, and another is erased", without, provedWith(record.CodeErased)).file("/home/copy.txt", "next report\n").erasing(1).
+			given(given{"name": "2025/report.txt"}),
 		verdictOn("archive: erased, and the file is there", without, always(differs)).dir().erasing(1).finds(record.Added, "2024/report.txt", 0),
 		verdictOn("archive: one file in the place of an erased one", without, provedWith(record.CodeErased)).file("/home/2024/report.txt", "next report\n").erasing(1),
 		damaged("archive: an edited path", 3, strings.Replace(whole, "2024/report", "2024/resort", 1)),
@@ -260,14 +273,17 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: an added line, and growth", whole, always(differs)).file("app.log", lines.splice(2, 1, "added").String()+"more\n").finds(record.Added, "", 2),
 		verdictOn("log: a missing end", whole, always(differs)).file("app.log", lines[:6].String()).finds(record.Missing, "", 7),
 		verdictOn("log: a directory is no log", whole, always(differs)).dir(),
-		verdictOn("log: an erased line may have any text", without, provedWith(record.CodeErased)).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1),
+		verdictOn("log: an erased line may have any text", without, provedWith(record.CodeErased)).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1).
+			accepting(record.CodeErased),
+		verdictOn("log: an erased line is rewritten", without, always(no+"#erased")).file("app.log", lines.splice(2, 2, "pay eve").String()).erasing(1),
+		verdictOn("log: an erased line, and another finding is accepted", without, always(no+"#erased")).file("app.log", lines.String()).erasing(1).accepting(record.CodeLogRestarted),
 		verdictOn("log: both files end after a batch", slices.Concat(l[:5], sample{s.final(1, 3)}).String(), proved).file("app.log", lines[:3].String()),
 		verdictOn("log: the last batch has no receipt", l[:14].String(), want(unknown, noReceiptYet, noReceiptYet)).file("app.log", lines.String()),
 		verdictOn("log: leaves after the last batch", whole+checked(lineLeaf(8, "more"))[0], want(unknown, noReceiptYet, noReceiptYet)).file("app.log", lines.String()+"more\n"),
 		verdictOn("log: no receipt at all", l[:4].String(), always(noReceiptYet)),
 		verdictOn("log: an appended receipt of an earlier batch", whole+text(s.receipt(1, 4)), proved).file("app.log", lines.String()),
 		verdictOn("log: in UTF-16, with an erased first line", slices.Concat(l[:5], sample{s.final(1, 3)}).splice(2, 2, erased(s.lines[0])).String(), provedWith(record.CodeErased)).
-			file("app.log", inUTF16(lines[:3].String())).erasing(1),
+			file("app.log", inUTF16(lines[:3].String())).erasing(1).accepting(record.CodeErased),
 		damaged("log: an appended receipt of an archive", 16, whole+s.final(0, 3)),
 		damaged("log: a dropped first batch", 4, l.splice(10, 10).splice(2, 5).String()),
 		damaged("log: a dropped batch", 10, l.splice(14, 14).splice(6, 8).String()),
@@ -333,22 +349,22 @@ func (s *batchSamples) demandVectors() []batchVector {
 	for _, leaf := range s.lines {
 		noLineOfAll = strings.Replace(noLineOfAll, checked(leaf)[0], erased(leaf), 1)
 	}
-	empty := verdictOn("erased: all files, and the directory is empty", noFile.String(), always(unknown+"#all_erased")).erasing(8)
+	empty := verdictOn("erased: all files, and the directory is empty", noFile.String(), always(unknown+"#all_erased")).erasing(8).accepting(record.CodeErased)
 	empty.Directory = map[string]string{}
 	marks := verdictOn("archive: a name with 31 combining marks", shop, proved)
 	marks.Directory = map[string]string{"README": "outer", "docs/README": "docs", "shop/README": "inner", "x" + strings.Repeat("\u0316", 31): "marks"}
 	complete, ambiguous := given{"complete": "true"}, always(unknown+"#ambiguous_path")
 	return []batchVector{
 		empty, marks,
-		verdictOn("erased: all lines", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\n").erasing(3),
+		verdictOn("erased: all lines", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\n").erasing(3).accepting(record.CodeErased),
 		verdictOn("erased: all lines, and one is missing", noLine, always(differs)).file("app.log", "any\ntext\n").erasing(3).finds(record.Missing, "", 3),
-		verdictOn("erased: all lines, and the log has grown", noLineOfAll, always(unknown+"#all_erased")).file("app.log", lines.String()+"more\n").erasing(8),
+		verdictOn("erased: all lines, and the log has grown", noLineOfAll, always(unknown+"#all_erased")).file("app.log", lines.String()+"more\n").erasing(8).accepting(record.CodeErased),
 		verdictOn("erased: all files, and one is compared", noFile.String(), always(differs)).file("copy.txt", "foreign").erasing(8),
 		verdictOn("erased: all files, and a path is demanded", noFile.String(), always(wrongName)).given(given{"name": "other.txt"}).erasing(8),
-		verdictOn("erased: one of two names with the same NFC", a.splice(7, 7, erased(s.files[5])).String(), provedWith(record.CodeErased)).dir("twins/\u00e9", "-").erasing(1),
+		verdictOn("erased: one of two names with the same NFC", a.splice(7, 7, erased(s.files[5])).String(), provedWith(record.CodeErased)).dir("twins/\u00e9", "-").erasing(1).accepting(record.CodeErased),
 		verdictOn("demanded: a complete archive", a.String(), proved).dir().given(complete),
 		verdictOn("demanded: a complete log with an erased line", s.log.splice(3, 3, erased(s.lines[1])).String(), always(no+"#erased")).
-			file("app.log", lines.String()).given(complete).erasing(1),
+			file("app.log", lines.String()).given(given{"complete": "true", "accept": "erased"}).erasing(1),
 		verdictOn("demanded: a path in an archive", a.String(), proved).given(given{"name": "2024/report.txt"}),
 		verdictOn("demanded: a path, with its file", a.String(), proved).file("/home/2025/report.txt", report).given(given{"name": "2024/report.txt"}),
 		verdictOn("demanded: a path, with the file of another", a.String(), always(differs)).file("report.txt", report).given(given{"name": "2025/report.txt"}).
@@ -366,6 +382,22 @@ func (s *batchSamples) demandVectors() []batchVector {
 		verdictOn("paths: two fit, and the file equals none", shop, always(differs)).file("/home/shop/README", "other").finds(record.Changed, "shop/README", 0),
 		verdictOn("paths: only the name is known", shop, ambiguous).file("README", "docs"),
 		verdictOn("paths: only the name is known, and it fits", shop, proved).file("README", "outer"),
+	}
+}
+
+// restartVectors has a log whose salts mark a restart. It is on another branch, so only the genesis file proves it.
+func (s *batchSamples) restartVectors() []batchVector {
+	leaves := []string{fmt.Sprintf(`{"line":"again","salt":"%x%s"}`, "lost", salt("again", 0)[8:])}
+	batch := fmt.Sprintf(`{"lines":1,"root":"%s"}`, rootOf(leaves))
+	receipt := text(newBranch(s.rules.Params, 3, sender, batch).receipt(0, 3, 1, 2, 3))
+	log, line := slices.Concat(s.log[:1], checked(leaves...), sample{batch, receipt}).String(), s.item(leaves, 0, receipt)
+	refused := map[string]string{"genesis": no + "#log_restarted"}
+	accepted := map[string]string{"genesis": provedWith(record.CodeLogRestarted)["genesis"]}
+	return []batchVector{
+		verdictOn("restarted: a log", log, refused).file("app.log", "again\n"),
+		verdictOn("restarted: a log, and that is accepted", log, accepted).file("app.log", "again\n").accepting(record.CodeLogRestarted),
+		verdictOn("restarted: a line", line, refused).file("app.log", "again\n"),
+		verdictOn("restarted: a line, and that is accepted", line, accepted).file("app.log", "again\n").accepting(record.CodeLogRestarted),
 	}
 }
 
@@ -398,7 +430,7 @@ var (
 	samples      = sync.OnceValue(newBatchSamples)
 	batchVectors = sync.OnceValue(func() batchChain {
 		s := samples()
-		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.growthVectors(), s.tornVectors(), s.causeVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors(),
+		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.growthVectors(), s.tornVectors(), s.causeVectors(), s.itemVectors(), s.demandVectors(), s.restartVectors(), s.layoutVectors(),
 			s.excludeVectors(), s.incompleteVectors())
 		for i, v := range vectors {
 			vectors[i].codedVector = coded(v.vector, v.Directory != nil || v.Content != nil)

@@ -164,7 +164,7 @@ func TestSecondReservationIsJoinedWithAnd(t *testing.T) {
 func TestNoFindingAboutTheItemsHidesAnother(t *testing.T) {
 	c := batchVectors()
 	for name, want := range map[string]string{
-		"erased: all lines, and one is missing":         "NOT VALID#differs, NOT PROVED YET#all_erased, VALID#erased",
+		"erased: all lines, and one is missing":         "NOT VALID#differs, NOT VALID#erased, NOT PROVED YET#all_erased",
 		"erased: all lines, and the log has grown":      "NOT PROVED YET#all_erased, NOT PROVED YET#log_grown, VALID#erased",
 		"erased: all files, and the directory is empty": "NOT PROVED YET#all_erased, VALID#erased",
 		"log: a changed line, and growth":               "NOT VALID#differs, NOT PROVED YET#log_grown",

@@ -218,8 +218,9 @@ func (c *consortium) stolenVectors() []nameVector {
 	const stolen = end + "its key was reported stolen for that time#stolen"
 	receipt, standing := text(c.named(c.afterTheft, c.added[stolenKey])), &record.Standing{Status: record.Stolen, StolenSince: 2}
 	return []nameVector{
-		{coded(vector{"stolen: only a node knows it", receipt, nil, want(unknown, dated+", from north", "VALID"+stolen)}, false), standing},
-		{coded(vector{"stolen: current is demanded", receipt, given{"current": "true"}, want(unknown, unknown+end+"it is not known whether the record still holds#status_unknown", no+stolen)}, false), standing},
+		{coded(vector{"stolen: only a node knows it", receipt, nil, want(unknown, dated+", from north", no+stolen)}, false), standing},
+		{coded(vector{"stolen: it is accepted", receipt, given{"accept": "stolen"}, want(unknown, dated+", from north", "VALID"+stolen)}, false), standing},
+		{coded(vector{"stolen: current is demanded", receipt, given{"current": "true", "accept": "stolen"}, want(unknown, unknown+end+"it is not known whether the record still holds#status_unknown", no+stolen)}, false), standing},
 	}
 }
 

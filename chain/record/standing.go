@@ -49,7 +49,7 @@ type (
 func (r *report) checkStanding() {
 	own, before := r.Standing, len(r.findings)
 	if own != nil && own.Status == Stolen {
-		r.add(r.unlessCurrent(NotValid), CodeStolen, own)
+		r.add(r.ResultOf(CodeStolen), CodeStolen, own)
 	}
 	if own != nil {
 		r.checkSuccession(succession{own, false})

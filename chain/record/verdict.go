@@ -35,7 +35,7 @@ type Options struct {
 	// Adopted is a node's word on its own recoveries. If the verdict takes the answers of Node, it says which of them
 	// are not among Recoveries. That changes neither its Result nor its Code.
 	Adopted []chain.Hash
-	// Standing is a node's word on what became of the record. It changes no Result without Current.
+	// Standing is a node's word on what became of the record. Without Current, only Stolen changes the Result.
 	Standing *Standing
 	// Lineage is a node's word on the name of an archive or a log, and on its forks. It needs Node.
 	// Without it, the status of an archive or a log is never Current.
@@ -61,6 +61,9 @@ type Options struct {
 	Current bool
 	// Complete demands that no item of an archive or a log is erased.
 	Complete bool
+	// Accept has those of the [Acceptable] codes whose reason you know. Such a finding is a warning, and
+	// otherwise it is NotValid. Current and Complete overrule Accept, and other codes have no effect.
+	Accept []Code
 	// Organisation is the name for which the sender must have written. It needs Genesis or Node.
 	Organisation string
 

@@ -13,6 +13,9 @@ import (
 func (c vectorChain) options(v vector, with string) record.Options {
 	o, rules := record.Options{From: chain.Address(v.Options["from"])}, must(chain.NewRules(c.Genesis))
 	o.Text, o.FileName, o.Subject, o.Complete = v.Options["text"], v.Options["name"], v.Options["subject"], v.Options["complete"] != ""
+	if codes, ok := v.Options["accept"]; ok {
+		o.Accept = must(record.ParseAccept(strings.Split(codes, ",")))
+	}
 	if hash, ok := v.Options["trust"]; ok {
 		o.Trust = new(must(chain.ParseHash(hash)))
 	}
@@ -70,7 +73,7 @@ func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
 		return record.Options{File: new(must(record.HashFile(name, strings.NewReader(report))))}
 	}
 	log := must(record.VerifyBatch(strings.NewReader(s.log.splice(3, 3, erased(s.lines[1])).splice(9, 9, erased(s.lines[5])).String()),
-		record.BatchOptions{Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(sample(logged).String()), ContentName: "app.log"}))
+		record.BatchOptions{Options: record.Options{Genesis: s.rules, Accept: []record.Code{record.CodeErased}}, Content: strings.NewReader(sample(logged).String()), ContentName: "app.log"}))
 	const by = " was on record by 15 Jan 2026 12:00:17 UTC"
 	for _, row := range []struct {
 		got  record.Verdict

@@ -160,7 +160,26 @@ func (r *report) basis() string {
 		}
 	}
 	all = slices.Concat(all, r.explainPredecessor(), r.explainHint(), r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems(), r.explainRecoveries())
+	all = append(all, r.adviseToAccept())
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
+}
+
+// adviseToAccept names the way on if Options.Accept would lift all that makes the verdict NotValid.
+func (r *report) adviseToAccept() string {
+	var codes []string
+	for _, f := range r.findings {
+		if f.Result != NotValid {
+			continue
+		}
+		if !slices.Contains(Acceptable(), f.Code) || r.rulesOut(f.Code) {
+			return ""
+		}
+		codes = append(codes, string(f.Code))
+	}
+	if codes == nil {
+		return ""
+	}
+	return fmt.Sprintf("If you know the reason, pass --accept %s.", strings.Join(codes, ","))
 }
 
 func (f finding) sameKind(other finding) bool { return f.findingKind == other.findingKind }

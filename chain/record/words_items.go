@@ -107,7 +107,7 @@ func (c *comparison) sayErased(f finding) phrase {
 	case f.Code == CodeAllErased:
 		return say("each item of %s is erased, so it proves nothing", c.Name)
 	case f.Result != Valid:
-		return say("%s is not complete: it has %s", c.Name, erased)
+		return say("%s is not complete: it has %s", c.Name, c.erasedItems())
 	case c.Item != "": // also after a match by path, because the erased path may be longer
 		return say("%s may have had its path", erased)
 	}

@@ -37,8 +37,11 @@ func (c *comparison) sayOtherLine(d otherLine) phrase {
 func (r *report) sayOfLog(f finding) phrase {
 	switch c := r.items; {
 	case f.Code == CodeLogRestarted:
-		return say("its recorder had to begin again").
-			because("The recorder began this log because earlier lines were changed or lost, so it does not prove what the log said before. Compare it with the receipt file of the log before it.")
+		p := say("its recorder had to begin again")
+		if f.Result != Valid {
+			p = say("the recorder of the log had to begin again")
+		}
+		return p.because("The recorder began this log because earlier lines were changed or lost, so it does not prove what the log said before. Compare it with the receipt file of the log before it.")
 	case f.Code == CodeLineExtended && f.Result == Valid:
 		return c.sayRepeated()
 	case f.Code == CodeLineExtended:

@@ -398,6 +398,27 @@ def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
     return [] if line and equals(first, line[0]) else [{"change": "changed" if line else "missing", "line": file.number}]
 
 
+def is_unaccepted(file: ReceiptFile, vector: Object) -> bool:
+    """Whether erased items or a restart concern what is compared, and the user has not accepted them."""
+    options = vector.get("options", {})
+    kept = [item for item in file.items if "erased" not in item]
+    found = set()
+    if kept and "path" not in kept[0] and kept[0]["salt"].startswith(b"lost".hex()):
+        found.add("log_restarted")
+    if len(kept) < len(file.items) and not is_intact_file(kept, vector):
+        found.add("erased")
+    return bool(found - set(options.get("accept", "").split(",")))
+
+
+def is_intact_file(items: list[Object], vector: Object) -> bool:
+    """Whether one file is compared, and equals an item of an archive that has its name or the required path."""
+    if "content" not in vector:
+        return False
+    name = vector.get("options", {}).get("name", vector["content"]["path"]).rpartition("/")[2]
+    content = base64.b64decode(vector["content"]["base64"])
+    return any("path" in item and same_name(item["path"].rpartition("/")[2], name) and equals(item, content) for item in items)
+
+
 def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, int]:
     """The verdict, the differences, the erased items and the damaged line."""
     try:
@@ -413,14 +434,19 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
         return NOT_VALID, [], erased, 0
     if erased and erased == len(file.items):
         verdict = NOT_PROVED
+    unaccepted = is_unaccepted(file, vector)
     try:
         differences = compare(file, vector)
     except Uncertain:
-        return NOT_PROVED, [], erased, 0
+        return NOT_VALID if unaccepted else NOT_PROVED, [], erased, 0
     except Grown as grown:
+        if unaccepted:
+            return NOT_VALID, [], erased, file.cut
         if erased and erased == len(file.items):  # no line is proved
             return NOT_PROVED, [], erased, 0
         return f"{NOT_PROVED} after line {min(grown.args[0], file.proved_lines())}", [], erased, file.cut
+    if unaccepted:
+        return NOT_VALID, differences or [], erased, file.cut
     if differences and all(d["change"] == "left_out" for d in differences):
         return NOT_PROVED, differences, erased, 0
     if differences != []:

@@ -122,7 +122,7 @@ affect copies of FILE, the recorded directory or the log itself.` + aboutItems,
 				return itemError(err)
 			}
 			return c.showf(map[string]any{"file": args[0], "erased": args[1:]},
-				"erased %s from %s\nRemove an erased file from its directory. In a log, replace the text of an erased line, but keep the line.\n", count(len(args)-1, "item"), args[0])
+				"erased %s from %s\nRemove an erased file from its directory. In a log, replace the text of an erased line, but keep the line.\nTo verify that directory or log, pass --accept erased.\n", count(len(args)-1, "item"), args[0])
 		},
 	})
 }

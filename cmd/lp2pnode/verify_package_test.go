@@ -49,6 +49,8 @@ func (q packageQuestion) with(flag, value string) packageQuestion {
 	switch flag {
 	case "complete":
 		q.Options[flag] = true
+	case "accept":
+		q.Options[flag] = strings.Split(value, ",")
 	case "recovery":
 		q.Options["recoveries"] = []string{value}
 	case "predecessor":

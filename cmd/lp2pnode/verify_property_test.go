@@ -268,7 +268,7 @@ func TestEditsNeverGetAWrongVerdict(t *testing.T) {
 				if got := v.verify(name+" an untouched", saved); got.Code != record.CodeValid || got.Organisation != "north" {
 					t.Errorf("%s an untouched %s: %s", name, thing.kind, got)
 				}
-				if got := v.verify(name+" a changed", v.change(thing)); got.Code == record.CodeValid {
+				if got := v.verify(name+" a changed", v.change(thing)); got.Code == record.CodeValid || got.Result == record.Valid && got.Erased > 0 {
 					t.Errorf("%s a changed %s: %s", name, thing.kind, got)
 				}
 				if got := v.verify(name+" a changed receipt with a changed", v.damage(v.change(thing))); got.Code == record.CodeValid {

@@ -120,6 +120,7 @@ func (g *givenReceipt) fitsIfSwapped(ctx context.Context, o job.VerifyOptions, f
 	receipt := o.Path
 	o.Path = g.path
 	o.Current = false // The swap is a slip even if the record has been replaced since.
+	o.Accept = record.Acceptable()
 	swapped, err := job.Verify(ctx, receipt, o)
 	return err == nil && swapped.Result != record.NotValid
 }

@@ -25,7 +25,7 @@ func (c *sweepCase) follow(steps ...func()) {
 		run(ctx, []string{"record", c.path, "--lines", "--follow", "--subject", c.name, "--receipt", c.receipt, "--key", c.key}, c.env, nil, io.Discard, &stderr)
 	}()
 	defer func() { cancel(); <-ended }()
-	o := job.VerifyOptions{Options: record.Options{Subject: c.name}, Path: c.path, Client: client.New(c.api())}
+	o := job.VerifyOptions{Options: record.Options{Subject: c.name, Accept: []record.Code{record.CodeLogRestarted}}, Path: c.path, Client: client.New(c.api())}
 	for _, step := range append(steps, func() {}) {
 		nodetest.Await(c.t, "the follower", func() bool {
 			select {
@@ -69,7 +69,7 @@ func (c *sweepCase) followAfterAnEdit(s *verdictSweep) {
 	c.follow()
 	for _, q := range []sweepQuestion{{node: "off"}, {node: "up", demand: "subject"}, {node: "up", demand: "current"}} {
 		q.receipt, q.content = c.read(c.receipt), changed
-		if got := c.ask(s, q); !slices.Equal(got.codes(), codes(record.CodeLogRestarted)) {
+		if got := c.ask(s, q); !slices.Equal(got.codes(), codes(record.CodeLogRestarted)) || got.Result != record.NotValid {
 			c.t.Errorf("node %s, demand %q: got %v", q.node, q.demand, got)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *verdictSweep) addForPage(c *sweepCase, q sweepQuestion, receipt string,
 	}
 	p := pageQuestion{
 		Genesis: c.genesis, Receipt: receipt, Path: o.Path, want: want,
-		Options: map[string]any{"text": o.Text, "subject": o.Subject, "complete": o.Complete, "from": o.From},
+		Options: map[string]any{"text": o.Text, "subject": o.Subject, "complete": o.Complete, "from": o.From, "accept": o.Accept},
 		name:    fmt.Sprintf("%s, %s, node %s, demand %q, content %q", c.form.name, c.state.name, q.node, q.demand, q.content),
 	}
 	if crc32.ChecksumIEEE([]byte(p.name))%4 != 0 && !tier.Asked(tier.Long) {

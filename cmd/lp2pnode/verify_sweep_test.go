@@ -87,7 +87,7 @@ type sweepQuestion struct {
 	link             bool   // the directory has one
 	uncertified      bool   // the receipt does not show that its last block is final
 	node             string // a key of verdictSweep.nodes
-	demand           string // "", "current", "complete", "from" or "subject"
+	demand           string // "", "current", "complete", "accept", "from" or "subject"
 	wrapper          string // "", "piped" or "packed"
 }
 
@@ -143,7 +143,8 @@ func (c *sweepCase) truth(e sweepEdit, q sweepQuestion) (want []record.Code, res
 	}
 	switch result = record.Valid; {
 	case has(record.CodeDiffers, record.CodeWrongSender, record.CodeWrongSubject, record.CodeDatedBack),
-		q.demand == "current" && has(record.CodeWithdrawn, record.CodeReplaced, record.CodeStolen, record.CodeLogForked, record.CodeLogGoesOn):
+		q.demand != "accept" && has(record.Acceptable()...),
+		q.demand == "current" && has(record.CodeWithdrawn, record.CodeReplaced, record.CodeLogGoesOn):
 		result = record.NotValid
 	case has(record.CodeLogGrown, record.CodeNoReceiptYet, record.CodeSubjectUnproved), !proved, q.demand == "current" && has(record.CodeStatusUnknown):
 		result = record.NotProved
@@ -220,6 +221,8 @@ func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion) answer {
 	switch o.Current, o.Complete = q.demand == "current", q.demand == "complete"; q.demand {
 	case "current", "complete":
 		args = append(args, "--"+q.demand)
+	case "accept":
+		o.Accept, args = record.Acceptable(), append(args, "--accept", "stolen,erased", "--accept", "log_restarted", "--accept", "log_forked")
 	case "from":
 		o.From, args = sweepStranger, append(args, "--from", string(sweepStranger))
 	case "subject":
@@ -286,13 +289,14 @@ func (c *sweepCase) post(api, query string) (got answer) {
 
 // askRoute asks the validator about the receipt that decides, and it has to know its status too.
 func (c *sweepCase) askRoute() {
-	for _, query := range []string{"", "?current=true"} {
+	for _, query := range []string{"", "?current=true&accept=stolen,log_forked", "?accept=stolen,log_forked"} {
 		got := c.post(c.api(), query)
 		want := cmp.Or(record.Status(c.state.code), record.Current)
 		if c.state.code == record.CodeLogForked {
 			want = record.Unknown
 		}
-		if fails := query != "" && c.state.code != ""; got.Status != want || (got.Result == record.NotValid) != fails || c.state.code != "" && got.Code != c.state.code {
+		fails := strings.Contains(query, "current") && c.state.code != "" || query == "" && slices.Contains(record.Acceptable(), c.state.code)
+		if got.Status != want || (got.Result == record.NotValid) != fails || c.state.code != "" && got.Code != c.state.code {
 			c.t.Errorf("the route%s: want the status %s, got %v", query, want, got)
 		}
 	}
@@ -320,9 +324,9 @@ func (c *sweepCase) sweep(s *verdictSweep) {
 		if !strings.Contains(e.families, c.form.family) || e.cut && (c.state.name == "withdrawn by id" || c.state.name == "forked") {
 			continue // those states are of the last batch
 		}
-		demands := []string{"", "current", "complete", "from", "subject"}
+		demands := []string{"", "current", "complete", "accept", "from", "subject"}
 		if !tier.Asked(tier.Release) {
-			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(3)]}
+			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(4)]}
 		}
 		for _, demand := range demands {
 			nodes := []string{"up", []string{"down", "off"}[rng.IntN(2)], []string{"behind", "not final"}[rng.IntN(2)]}
@@ -373,7 +377,9 @@ func (c *sweepCase) recordAfterEdits(s *verdictSweep, original sweepQuestion) {
 		status := run(c.t.Context(), []string{"record", c.path, "--lines", "--receipt", c.receipt, "--key", c.key}, c.env, nil, io.Discard, io.Discard)
 		row.q.receipt, row.q.node, row.q.demand = c.read(c.receipt), "up", "current"
 		got := c.ask(s, row.q)
-		if honest := row.code == record.CodeLineExtended; !slices.Contains(got.codes(), row.code) || (got.Result == record.Valid) != honest || (status == exitSuccess) != honest {
+		honest := row.code == record.CodeLineExtended
+		passes := honest && !slices.Contains(c.form.always, record.CodeLogRestarted)
+		if !slices.Contains(got.codes(), row.code) || (got.Result == record.Valid) != passes || (status == exitSuccess) != honest {
 			c.t.Errorf("record exits with %d, and the verdict is then %v; want %s", status, got, row.code)
 		}
 	}

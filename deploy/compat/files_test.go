@@ -12,6 +12,9 @@ func readFiles(t *testing.T, r release, path string) {
 	dir, kept := r.unpack(t)
 	p := newProgram(t, path, dir)
 	for line, want := range kept.Commands {
+		if strings.Contains(line, erasedArchive+" ") { // This is the upgrade step in the changelog.
+			line += p.acceptErased()
+		}
 		r.report(t, differences(t, line, want, strings.ReplaceAll(p.run(line), dir+"/", "")))
 	}
 	if _, err := os.Stat(filepath.Join(dir, "outbox")); err == nil {

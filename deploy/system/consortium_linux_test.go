@@ -139,7 +139,7 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	north.follows("--stolen-since", "is now stolen since block "+m.values["BLOCK"])
 	north.says("lp2pnode writer revoke sensor --key admin", 0, "stays stolen since block "+m.values["BLOCK"])
 	north.says("lp2pnode history plan --from north", 0, `(?s)STOLEN KEY +text "forged".*current +text "v2".*replaced +text "v1"`)
-	north.says("lp2pnode verify forged.json --current", 1, "^NOT VALID: .*from north, but its key was reported stolen")
+	north.says("lp2pnode verify forged.json", 1, "^NOT VALID: .*from north, but its key was reported stolen")
 
 	t.Log("north loses its administration key")
 	north.newKey("organisations", "admin-2")

@@ -157,12 +157,12 @@ func TestManualRestoresAGatewayAndALogFollowerOnANewMachine(t *testing.T) {
 		mkdir -p var/lib/record-app var/log/app; touch var/log/app/app.log
 		systemctl enable --now lp2pnode-serve record-app`)
 	const audit = " --genesis var/lib/lp2pnode/genesis.json --api off --json"
-	event := func(text string) (verdictOfLog string) {
+	event := func(text string, flags ...string) (verdictOfLog string) {
 		o.succeed("echo " + text + " >>var/log/app/app.log")
 		o.eventually(`curl -fsS -o ` + text + `.json -H "Authorization: Bearer $(cat var/lib/lp2pnode-serve/serve.token)" -H 'Idempotency-Key: ` + text +
 			`' -d '{"text":"` + text + `"}' ` + gateway + "/v1/records")
 		o.verifies(text, "none")
-		return o.eventually("lp2pnode verify var/lib/record-app/app.jsonl --complete --file var/log/app/app.log" + audit)
+		return o.eventually("lp2pnode verify var/lib/record-app/app.jsonl --complete --file var/log/app/app.log " + strings.Join(flags, " ") + audit)
 	}
 	event("monday")
 	steps := o.section("Restore a gateway and a log follower")
@@ -176,7 +176,7 @@ func TestManualRestoresAGatewayAndALogFollowerOnANewMachine(t *testing.T) {
 	o.succeed(strings.NewReplacer("--target /", "--target $ROOT", "HOST", "$HOSTNAME").Replace(restore))
 	o.fail("timeout 300 units/record-app", "move this one to another directory")
 	o.succeed(rest)
-	if verdict := event("wednesday"); !strings.Contains(verdict, "log_restarted") {
+	if verdict := event("wednesday", "--accept", "log_restarted"); !strings.Contains(verdict, "log_restarted") {
 		t.Errorf("want the log restarted within its series, got %s", verdict)
 	}
 	o.succeed("echo monday >old.log; lp2pnode verify app-before-the-loss.jsonl --file old.log" + audit)

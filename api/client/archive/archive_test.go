@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
@@ -139,7 +140,7 @@ func TestEraseChangesAllOrNothing(t *testing.T) {
 	want(t, bytes.Contains(append(must(os.ReadFile(receipt)), proof...), []byte("secret")), false)
 	want(t, string(must(archive.Extract(t.Context(), receipt, "z"))), string(proof))
 	want(t, must(os.Stat(receipt)).Mode(), mode)
-	want(t, logtest.Verify(t, receipt, dir), "VALID")
+	want(t, logtest.Verify(t, receipt, dir, record.CodeErased), "VALID")
 }
 
 func TestLogMakesABatchABlockAndFewInAnOutage(t *testing.T) {
@@ -229,7 +230,7 @@ func TestLogInUTF16IsRecordedAsItsText(t *testing.T) {
 		want(t, logtest.Verify(t, receipt, log), "VALID")
 		want(t, logtest.Verify(t, filepath.Join(dir, "proof"), log), "VALID")
 		wantError(t, archive.Erase(t.Context(), receipt, "1"), nil)
-		want(t, logtest.Verify(t, receipt, log), "VALID")
+		want(t, logtest.Verify(t, receipt, log, record.CodeErased), "VALID")
 	}
 }
 

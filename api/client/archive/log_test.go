@@ -59,7 +59,7 @@ func TestErasedTornLineKeepsItsPlace(t *testing.T) {
 	for _, part := range []string{"re", "t\n", "c\n"} {
 		must(archive.RecordLines(t.Context(), n, strings.NewReader(part), receipt, archive.Options{}))
 	}
-	want(t, logtest.Verify(t, receipt, filepath.Join(dir, "log")), "VALID")
+	want(t, logtest.Verify(t, receipt, filepath.Join(dir, "log"), record.CodeErased), "VALID")
 }
 
 func TestOnlyAFinishedLogIsRecordedToItsLastByte(t *testing.T) {

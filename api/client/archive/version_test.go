@@ -145,7 +145,7 @@ func TestFolderIsErasedWholeAndSurvivesDamage(t *testing.T) {
 	want(t, mentions(), 1)
 	wantError(t, os.Remove(filepath.Join(dir, "secret")), nil)
 	want(t, mustNight(t, n, dir, folder).File, files[4])
-	want(t, logtest.Verify(t, files[0], dir), "VALID")
+	want(t, logtest.Verify(t, files[0], dir, record.CodeErased), "VALID")
 	damage(files[4])
 	_, _, err := night(t, n, dir, folder)
 	want(t, strings.Contains(fmt.Sprint(err), "move it out of the folder") && len(n.Records) == 5, true)

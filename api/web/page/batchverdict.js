@@ -16,16 +16,25 @@ import { NOT_PROVED, NOT_VALID, VALID } from "./findings.js";
  */
 export function judgeItems(report, c) {
   if (report.isRefuted()) return; // so the items mean nothing
-  if (c.erased > 0) report.addOfItems(report.demands.complete ? NOT_VALID : VALID, "erased");
+  if (c.erased > 0) report.addOfItems(isAboutIntactFile(report, c) && !report.demands.complete ? VALID : report.resultOf("erased"), "erased");
   if (c.erased > 0 && c.erased === c.items) report.addOfItems(NOT_PROVED, "all_erased");
   checkDemandsOfItems(report, c);
   checkDifferences(report, c);
   checkCoverage(report, c);
-  if (c.log.restarted) report.addOfItems(VALID, "log_restarted");
+  if (c.log.restarted) report.addOfItems(report.resultOf("log_restarted"), "log_restarted");
   if (c.leaf && report.facts.lineage?.repeatedLine === c.number) report.addOfItems(VALID, "line_extended"); // the proof itself cannot show that
   if (c.format !== LOG) return;
   checkLongerLines(report, c);
   checkGrowth(report, c);
+}
+
+/**
+ * Reports whether the user has passed one file that equals an item of an archive, so that erased items do not concern
+ * it. A file with another name than its item may have been put in the place of an erased one.
+ * @param {Report} report @param {Comparison} c
+ */
+function isAboutIntactFile(report, c) {
+  return c.item !== "" && (!c.renamed || Boolean(report.demands.name));
 }
 
 /** @param {Report} report @param {Comparison} c */

@@ -7,6 +7,13 @@ import { plural } from "./format.js";
 
 /** @typedef {import("./verdict.js").Demands} Demands */
 
+const ACCEPT_LABELS = {
+  stolen: "The key was reported stolen",
+  erased: "Files or lines were erased",
+  log_restarted: "The log was recorded again",
+  log_forked: "The log has two branches",
+};
+
 /**
  * Returns a field with its label.
  * @param {string} tag @param {string} label @param {Record<string, any>} attributes
@@ -39,7 +46,7 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
   const demands = {
     fileForm: h("div", { class: "demands" }), otherForm: h("div", { class: "demands" }),
     content: /** @type {Demands["content"]} */ (null), busy: false,
-    text: "", name: "", subject: "", exclude: "", complete: false, from: "", trusted: "",
+    text: "", name: "", subject: "", exclude: "", complete: false, from: "", trusted: "", accept: /** @type {string[]} */ ([]),
     askForPath: (/** @type {boolean} */ ask) => {
       where.hidden = !ask || !demands.content || "entries" in demands.content;
     },
@@ -78,6 +85,11 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
       demandField("input", "Subject of the record", { type: "text", id: "demandsubject" }, set("subject", changed.record)),
       demandField("input", "Files of a folder to leave out", { type: "text", id: "demandexclude", placeholder: ".DS_Store, ._*" },
         set("exclude", changed.items)),
-      demandField("input", "No file or line may be erased", { type: "checkbox", id: "demandcomplete" }, set("complete", changed.record))));
+      demandField("input", "No file or line may be erased", { type: "checkbox", id: "demandcomplete" }, set("complete", changed.record))),
+    h("details", { id: "accepted" }, h("summary", {}, "Accept a finding whose reason you know"),
+      Object.entries(ACCEPT_LABELS).flatMap(([code, label]) => demandField("input", `${label} (${code})`, { type: "checkbox", id: "accept" + code }, (box) => {
+        demands.accept = box.checked ? [...demands.accept, code] : demands.accept.filter((other) => other !== code);
+        changed.record();
+      }))));
   return demands;
 }

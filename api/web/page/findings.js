@@ -19,7 +19,7 @@ export const PRECEDENCE = [
   ranked(NOT_VALID, "receipt", "damaged differs wrong_name wrong_subject wrong_sender unsigned forged_organisation bad_certificate"),
   ranked(NOT_VALID, "receipt", "before_genesis other_checkpoint other_block dated_back"),
   ranked(NOT_VALID, "receipt", "stolen withdrawn replaced log_forked log_goes_on"),
-  ranked(NOT_VALID, "items", "damaged erased wrong_name differs log_goes_on"),
+  ranked(NOT_VALID, "items", "damaged wrong_name differs log_goes_on erased log_restarted"),
 
   ranked(NOT_PROVED, "receipt", "other_hash needs_receipt_file cannot_check"),
   ranked(NOT_PROVED, "items", "all_erased cannot_check left_out excluded unreadable ambiguous_path line_extended log_goes_on"),
@@ -46,6 +46,9 @@ export const QUALIFICATIONS = [
 
 /** The statuses of a record that no longer holds, the worst first. Each is also a code. */
 export const OBSOLETE = ["stolen", "withdrawn", "replaced"];
+
+/** These are NOT VALID, unless the user knows their reason and accepts them. */
+export const ACCEPTABLE = ["stolen", "erased", "log_restarted", "log_forked"];
 
 /** @param {Finding} f */
 function rankOf({ code, result, scope }) {
@@ -116,6 +119,22 @@ export class Report {
   /** @param {string} code */
   has(code) {
     return this.findings.some((f) => f.code === code);
+  }
+
+  /**
+   * Returns the result of a finding that is ACCEPTABLE.
+   * @param {string} code
+   */
+  resultOf(code) {
+    return this.demands.accept?.includes(code) && !this.rulesOut(code) ? VALID : NOT_VALID;
+  }
+
+  /**
+   * Reports whether a demand refuses a finding even if it is accepted.
+   * @param {string} code
+   */
+  rulesOut(code) {
+    return code === "erased" && Boolean(this.demands.complete);
   }
 
   isRefuted() {

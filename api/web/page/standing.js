@@ -1,4 +1,4 @@
-// What became of a record, of its name and of its log. It was on record all the same, so these are reservations.
+// What became of a record, of its name and of its log. It was on record all the same, so these findings leave its date proved.
 
 import { LOG } from "./batch.js";
 import { canonical } from "./canonical.js";
@@ -54,7 +54,7 @@ export function checkBatchName(report, { id, receipt }) {
  */
 export function checkStanding(report, { receipt }) {
   const [{ standing, lineage }, batch, before] = [report.facts, batchOf(receipt.transaction.data), report.findings.length];
-  if (standing?.status === "stolen") report.add(VALID, "stolen", standing);
+  if (standing?.status === "stolen") report.add(report.resultOf("stolen"), "stolen", standing);
   if (standing) checkSuccession(report, standing, false, false);
   if (report.name) checkSuccession(report, report.name.standing, true, Boolean(batch?.lines));
   const [obsolete, ownIsCurrent] = [report.findings.length > before, standing?.status === "current"];
@@ -88,7 +88,7 @@ export function checkEndOfLedger(report) {
 /** @type {Check} */
 export function checkFork(report) {
   const fork = report.facts.lineage?.fork;
-  if (fork) report.add(VALID, "log_forked", fork);
+  if (fork) report.add(report.resultOf("log_forked"), "log_forked", fork);
 }
 
 /**

@@ -13,8 +13,9 @@ import { checkTrust } from "./trust.js";
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {Verdict & {receipt: import("./receipt.js").Receipt}} Decoded a receipt whose parts fit together
  * @typedef {{content?: import("./compare.js").Copy | import("./folder.js").Folder | null, text?: string, name?: string,
- *   subject?: string, complete?: boolean, from?: string, trusted?: string, exclude?: string}} Demands what must be on
- *   record, as the user has entered it. from is an address or an organisation, trusted the hash of a block, and exclude
+ *   subject?: string, complete?: boolean, from?: string, trusted?: string, exclude?: string, accept?: string[]}} Demands
+ *   what must be on record, as the user has entered it. accept has the codes of findings whose reason the user knows.
+ *   from is an address or an organisation, trusted the hash of a block, and exclude
  *   has patterns with commas between them.
  * @typedef {{blocks?: import("./trust.js").Blocks, standing?: import("./standing.js").Standing,
  *   lineage?: import("./standing.js").Lineage, later?: import("./standing.js").Later, unanswered?: string,

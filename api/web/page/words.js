@@ -1,7 +1,7 @@
 // The modules words*.js turn a finished report into sentences. Nothing that they do changes a result.
 
 import { LOG } from "./batch.js";
-import { isObjection, NOT_VALID, OBSOLETE, VALID } from "./findings.js";
+import { ACCEPTABLE, isObjection, NOT_VALID, OBSOLETE, VALID } from "./findings.js";
 import { CONTENT_PHRASES, sayContent } from "./wordscontent.js";
 import { explainIssuer, explainPredecessor, ISSUER_PHRASES, sayIssuer, sayLedger } from "./wordsissuer.js";
 import { explainItems, ITEM_PHRASES, sayItems } from "./wordsitems.js";
@@ -111,7 +111,18 @@ export function basisOf(report) {
     ...explainTrust(report), ...explainIssuer(report),
     ...report.findings.filter((f) => !headline.includes(f)).flatMap((f) => explainFurther(report, f)),
     explainPredecessor(report), explainCutOff(report), ...explainItems(report), explainRecoveries(report.facts.recoveries),
+    adviseToAccept(report),
   ]);
+}
+
+/**
+ * Names the way on if accepting would lift all that makes the verdict NOT VALID.
+ * @param {Report} report
+ */
+function adviseToAccept(report) {
+  const codes = report.findings.filter((f) => f.result === NOT_VALID).map((f) => f.code);
+  return codes.length > 0 && codes.every((code) => ACCEPTABLE.includes(code) && !report.rulesOut(code))
+    && `If you know the reason, accept ${codes.join(" and ")} under “Accept a finding” in the form that verifies a receipt.`;
 }
 
 /** These have no clause of their own, because the subject or the end of the first line shows them. */

@@ -140,7 +140,7 @@ export const ITEM_PHRASES = {
       basis: ["Unpack it first. lp2pnode verify also reads logs in xz, zstd and bzip2."],
     },
   all_erased: () => ({ claim: "each item of the receipt file is erased, so it proves nothing" }),
-  erased: ({ result }, c) => result !== VALID ? { claim: `the receipt file is not complete: it has ${plural(c.erased, "erased item")}` }
+  erased: ({ result }, c) => result !== VALID ? { claim: `the receipt file is not complete: it has ${erasedItems(c)}` }
     : c.item ? { claim: `${plural(c.erased, "erased item")} may have had its path` } // also after a match, because that path may be longer
       : { except: erasedItems(c) },
   left_out: (_, c, { demands: { content } }) => ({
@@ -156,8 +156,8 @@ export const ITEM_PHRASES = {
   }),
   other_name: () => ({}),
   not_compared: () => ({}),
-  log_restarted: () => ({
-    claim: "its recorder had to begin again",
+  log_restarted: ({ result }) => ({
+    claim: `${result === VALID ? "its recorder" : "the recorder of the log"} had to begin again`,
     basis: ["The recorder began this log because earlier lines were changed or lost, so it does not prove what the log said before.",
       "Compare it with the receipt file of the log before it."],
   }),

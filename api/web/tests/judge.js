@@ -47,8 +47,8 @@ const fetchURL = globalThis.fetch;
 
 /** @param {Question} question */
 async function judge({ genesis, api, receipt, path, options }) {
-  const { text, name, subject, complete, from, exclude, trust: trusted } = options ?? {};
-  const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, exclude, trusted };
+  const { text, name, subject, complete, from, exclude, accept, trust: trusted } = options ?? {};
+  const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, exclude, trusted, accept };
   globalThis.fetch = (path, init) => fetchURL(new URL(String(path), api), init);
   const chain = api ? await nodeChain() : null;
   const own = !chain && genesis ? await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)) : null;

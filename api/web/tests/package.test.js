@@ -34,7 +34,7 @@ test("a mistake in the options is a TypeError that names the option", async () =
   const mistakes = [
     { form: "east" }, { current: true }, { policy: "quorum none" }, { exclude: "*.tmp" }, { toString: "x" },
     { from: undefined }, { from: null }, { from: "" }, { from: " " }, { from: "12D3KooWK98A" }, { text: "" }, { text: 7 }, { name: "" },
-    { subject: " " }, { subject: "a\nb" }, { subject: "a".repeat(257) }, { trust: "abc" }, { trust: "" }, { complete: "yes" }, { complete: undefined },
+    { subject: " " }, { subject: "a\nb" }, { subject: "a".repeat(257) }, { trust: "abc" }, { trust: "" }, { accept: "erased" }, { accept: ["differs"] }, { complete: "yes" }, { complete: undefined },
     { file: "report.txt" }, { file: undefined }, { file, text: "both" }, { genesis: chain.genesis }, { genesis: receipt }, { genesis: new Blob([]) },
     { recoveries: "ab".repeat(32) }, { recoveries: ["none"] }, { recoveries: Array(1) }, { predecessors: genesis }, { predecessors: [file] },
   ];

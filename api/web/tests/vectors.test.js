@@ -38,8 +38,8 @@ async function contentOf({ options, directory, content }) {
 
 /** @param {any} v @param {any} genesis @param {import("../page/check.js").Chain | null} chain */
 async function judge(v, genesis, chain) {
-  const { trust: trusted, recovery, ...options } = v.options ?? {};
-  const demands = { ...options, trusted, content: await contentOf(v) };
+  const { trust: trusted, recovery, accept, ...options } = v.options ?? {};
+  const demands = { ...options, trusted, accept: accept?.split(","), content: await contentOf(v) };
   const checked = await checkFile(new Blob([v.receipt]), demands, { genesis, recoveries: recovery ? [recovery] : [] }, chain);
   return { ...concludeChecked(checked, demands), batch: /** @type {any} */ (checked.batch) };
 }
@@ -194,7 +194,8 @@ test("the status follows the result, and no state of the items hides it or is hi
     const plain = await judgeWithFacts(v, {});
     if (!plain.by) continue;
     const standing = [REPLACED, WITHDRAWN, STOLEN][judged++ % 3];
-    const found = await judgeWithFacts(v, { standing });
+    const accept = [v.options?.accept, "stolen"].join();
+    const found = await judgeWithFacts({ ...v, options: { ...v.options, accept } }, { standing });
     assert.ok(firstLine(found).startsWith(`${plain.result}: ${standing.status}: `), `${v.name}: ${firstLine(found)}`);
     assert.deepEqual([found.status, found.differences], [standing.status, plain.differences], v.name);
     assert.deepEqual(spell(found.findings).sort(), [...spell(plain.findings), `VALID#${standing.status}`].sort(), v.name);
@@ -224,8 +225,12 @@ test("an archive is current only if the node was asked for its names, and the wo
     const found = await judgeWithFacts({ ...v, options: { subject } }, { standing: CURRENT, lineage });
     assert.deepEqual([found.code, found.status], [code, status], JSON.stringify([lineage, subject]));
   }
-  const forked = await judgeWithFacts(vectorOf(batches, "log: with its lines"), { standing: CURRENT, lineage: { names: [], fork: { id: "x", line: 4 } } });
-  assert.deepEqual([forked.code, forked.status], ["log_forked", "unknown"]);
+  const facts = { standing: CURRENT, lineage: { names: [], fork: { id: "x", line: 4 } } };
+  for (const [accept, result] of [["erased", "NOT VALID"], ["log_forked", "VALID"]]) {
+    const forked = await judgeWithFacts({ ...vectorOf(batches, "log: with its lines"), options: { accept } }, facts);
+    assert.deepEqual([forked.result, forked.code, forked.status], [result, "log_forked", "unknown"]);
+    assert.equal(forked.basis.includes("If you know the reason, accept log_forked"), result !== "VALID");
+  }
 });
 
 test("each batch that waits for its receipt is compared with the node's", async (t) => {

@@ -147,8 +147,11 @@ var precedence = []record.Code{
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}
 
-func rank(code record.Code) int {
-	if at := slices.Index(precedence, code); at >= 0 {
+func (f Finding) rank() int {
+	if f.Result == record.NotValid && slices.Contains(record.Acceptable(), f.Code) { // The code must not hide what nobody can accept.
+		return len(precedence)
+	}
+	if at := slices.Index(precedence, f.Code); at >= 0 {
 		return at
 	}
 	return slices.Index(precedence, "")
@@ -158,7 +161,7 @@ func rank(code record.Code) int {
 func decide(all findings) Verdict {
 	v := Verdict{Result: record.Valid, Code: record.CodeValid, Findings: append([]Finding{}, all...)}
 	slices.SortStableFunc(v.Findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(severity[a.Result], severity[b.Result]), cmp.Compare(rank(a.Code), rank(b.Code)))
+		return cmp.Or(cmp.Compare(severity[a.Result], severity[b.Result]), cmp.Compare(a.rank(), b.rank()))
 	})
 	if len(v.Findings) > 0 {
 		v.Result, v.Code = v.Findings[0].Result, v.Findings[0].Code

@@ -56,6 +56,7 @@ func (s site) receipts(log int) string { return logtest.ReceiptFiles(s.path("r.j
 func (s site) verify(period audit.Period) audit.Verdict {
 	o := audit.SeriesOptions{Period: period}
 	o.Genesis, o.Path = s.Genesis, s.dir
+	o.Accept = []record.Code{record.CodeErased}
 	return must(audit.Series(s.t.Context(), s.path("r.jsonl"), o)).Verdict
 }
 

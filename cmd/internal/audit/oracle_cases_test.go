@@ -137,7 +137,9 @@ func TestANodeShowsALaterBranchOfALog(t *testing.T) {
 		signed := h.node.Rules().Sign(chain.Transaction{To: last.To, Data: branch.String(), Nonce: last.Nonce + 1}, h.key.Seed())
 		check(h.node.SubmitTransaction(context.Background(), must(h.node.Rules().DecodeTransaction(signed.Raw()))))
 		h.node.settle()
-		o.want(h.verdict(question{since: 1, node: true}, unedited), record.CodeLogForked)
+		v := h.verdict(question{since: 1, node: true}, unedited)
+		o.want(v, record.CodeLogForked)
+		want(o.T, v.Result, record.NotValid)
 	})
 }
 

@@ -215,6 +215,13 @@ func (r *recorder) verify(t testing.TB, period audit.Period) *audit.SeriesVerdic
 	return r.verifyWith(t, r.options(period))
 }
 
+// accepting is verify for an auditor who knows the reasons of some findings.
+func (r *recorder) accepting(t testing.TB, period audit.Period, codes ...record.Code) *audit.SeriesVerdict {
+	o := r.options(period)
+	o.Accept = codes
+	return r.verifyWith(t, o)
+}
+
 func (r *recorder) verifyWith(t testing.TB, o audit.SeriesOptions) *audit.SeriesVerdict {
 	t.Helper()
 	v, err := audit.Series(t.Context(), filepath.Join(r.dir, "app.jsonl"), o)

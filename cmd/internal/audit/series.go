@@ -264,5 +264,6 @@ func (s *series) verdict() *SeriesVerdict {
 		v.Exceptions = s.exceptions()
 	}
 	s.addWords(v)
+	v.adviseToAccept(s.Options)
 	return v
 }

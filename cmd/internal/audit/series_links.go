@@ -80,6 +80,11 @@ func (s *series) addLink(ctx context.Context, r *chain.Receipt, about Finding) e
 	}
 	l := link{position: positionOf(r), organisation: v.Organisation}
 	l.doubts.passOn(v, about, record.CodeNotCompared)
+	for i, f := range l.doubts { // They count only if the link belongs to a checked log.
+		if f.Code == record.CodeStolen {
+			l.doubts[i].Result = s.ResultOf(f.Code)
+		}
+	}
 	if v.Result == record.NotValid {
 		s.links.damage = append(s.links.damage, l.doubts...)
 	} else if begun, ok := loglink.ParseStart(r.Transaction.Data); ok {

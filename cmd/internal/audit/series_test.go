@@ -95,19 +95,25 @@ func TestADeletionAtAnEndShowsOnlyAgainstAPeriod(t *testing.T) {
 	expect(t, r.save().verify(t, days(-9, -5)).Verdict, record.NotProved, audit.CodePeriodOpen)
 }
 
-func TestARestartIsAReservation(t *testing.T) {
+func TestARestartIsNotValidUnlessItIsAccepted(t *testing.T) {
 	for _, reason := range []loglink.StartReason{loglink.Lost, loglink.First} {
 		r := newRecorder(t, "logrotate").record(2)
 		r.begin(reason, "again")
-		v := r.save().verify(t, always)
+		v := r.save().accepting(t, always, record.CodeErased)
+		expect(t, v.Verdict, record.NotValid, record.CodeLogRestarted)
+		says(t, v.Basis, "pass --accept log_restarted.")
+		v = r.accepting(t, always, record.CodeLogRestarted)
 		expect(t, v.Verdict, record.Valid, record.CodeLogRestarted)
 		if len(v.Findings) != 1 || strings.Contains(v.Summary, "unbroken") {
 			t.Errorf("want one finding and no claim, got %s", v.Summary)
 		}
 		expect(t, r.verify(t, days(1, 1)).Verdict, record.Valid)
-		expect(t, r.verify(t, days(2, 2)).Verdict, record.Valid, record.CodeLogRestarted) // a file of that day may be lost
+		expect(t, r.verify(t, days(2, 2)).Verdict, record.NotValid, record.CodeLogRestarted) // a file of that day may be lost
 		check(os.Remove(r.logPath(2)))
-		expect(t, r.verify(t, always).Verdict, record.NotValid, audit.CodeLogMissing, record.CodeLogRestarted)
+		expect(t, r.accepting(t, always, record.CodeLogRestarted).Verdict, record.NotValid, audit.CodeLogMissing, record.CodeLogRestarted)
+		v = r.verify(t, always)
+		expect(t, v.Verdict, record.NotValid, audit.CodeLogMissing, record.CodeLogRestarted)
+		want(t, strings.Contains(v.Basis, "--accept"), false)
 	}
 }
 
@@ -117,9 +123,9 @@ func TestNoFindingOfALogHidesAnother(t *testing.T) {
 	r.add(2, 18, "more")
 	r.save().erase(2, 2)
 	r.writeLog(2, []string{"again", "", "more", "unread"})
-	expect(t, r.verify(t, audit.Period{Until: day(2).Add(time.Hour)}).Verdict, record.Valid, record.CodeLogRestarted, record.CodeErased)
+	expect(t, r.accepting(t, audit.Period{Until: day(2).Add(time.Hour)}, record.Acceptable()...).Verdict, record.Valid, record.CodeLogRestarted, record.CodeErased)
 	r.unlink(r.logs[1].start) // the salts still have the mark
-	expect(t, r.verify(t, always).Verdict, record.NotProved, record.CodeLogGrown, audit.CodeStartUnproved, record.CodeLogRestarted, record.CodeErased)
+	expect(t, r.accepting(t, always, record.Acceptable()...).Verdict, record.NotProved, record.CodeLogGrown, audit.CodeStartUnproved, record.CodeLogRestarted, record.CodeErased)
 }
 
 func TestLateLinesAreAReservationOnceTheyAreRecorded(t *testing.T) {
@@ -185,8 +191,10 @@ func TestARunningLogIsValidForAPeriodThatHasEnded(t *testing.T) {
 func TestSeriesPassesOnDemands(t *testing.T) {
 	r := newRecorder(t, "logrotate").record(2).save()
 	r.erase(1, 1)
+	expect(t, r.verify(t, always).Verdict, record.NotValid, record.CodeErased)
 	with := func(change func(*audit.SeriesOptions)) audit.Verdict {
 		o := r.options(always)
+		o.Accept = []record.Code{record.CodeErased}
 		change(&o)
 		return r.verifyWith(t, o).Verdict
 	}
@@ -351,7 +359,7 @@ func TestAHeadingAloneDoesNotMakeARemovedLogAChangedOne(t *testing.T) {
 		check(os.Remove(r.save().logPath(1)))
 		r.writeLog(2, append(r.logs[1].lines, "unread"))
 		writeText(filepath.Join(r.dir, "logs", name), []string{"#Version: 1.0", "never recorded"})
-		if v := r.verify(t, always); v.Code != record.CodeLogGrown {
+		if v := r.accepting(t, always, record.CodeLogRestarted); v.Code != record.CodeLogGrown {
 			t.Errorf("%s: got %s", name, v.Summary)
 		}
 		if v := r.verify(t, days(1, 1)); v.Code != audit.CodeLogMissing {

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
@@ -345,12 +346,13 @@ func TestFollowBeginsAgainAfterALostLogOrADamagedReceiptFile(t *testing.T) {
 		logtest.Pass(10 * time.Second)
 		logtest.Write(t, dir, map[string]string{"app.log": "one\n2\nthree\n"})
 		logtest.WantPart(t, reports(), "does not exist yet", "begins with the 2 lines", "rotated after 2")
-		want(t, logtest.Verify(t, receipt, log), "VALID")
+		want(t, logtest.Verify(t, receipt, log), "NOT VALID")
+		want(t, logtest.Verify(t, receipt, log, record.CodeLogRestarted), "VALID")
 		want(t, logtest.Verify(t, must(filepath.Glob(filepath.Join(dir, "r-*")))[0], log), "NOT VALID, changed 2")
 
 		logtest.Write(t, dir, map[string]string{"r.jsonl": strings.Replace(string(must(os.ReadFile(receipt))), "three", "tree", 1)})
 		logtest.WantPart(t, logtest.Following(t, dir, n)(), "damaged in line 4")
-		want(t, logtest.Verify(t, receipt, log), "VALID")
+		want(t, logtest.Verify(t, receipt, log, record.CodeLogRestarted), "VALID")
 		want(t, len(must(filepath.Glob(filepath.Join(dir, "r-*")))), 2)
 	})
 }
