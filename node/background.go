@@ -56,6 +56,7 @@ func (n *Node) startMaintenance(ctx context.Context, g *errgroup.Group, clock *c
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { n.verifier.run(ctx); return nil })
 	g.Go(func() error { return n.repairs.run(ctx) })
+	g.Go(func() error { n.checkOlderBlocks(ctx); return nil })
 	g.Go(func() error {
 		if err := n.finishRefetch(ctx); err != nil {
 			return err

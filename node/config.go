@@ -77,8 +77,8 @@ type Config struct {
 
 	// CheckHeader and CheckTransaction add your own rules to the validator, on a mined chain of your own that has no
 	// validators. An error refuses the block or transaction under the rule "own". height is that of the transaction's
-	// block, or the next one for the mempool. Open checks the newest stored blocks again. If one of them fails, the
-	// node still opens, and Node.Warnings has the code "rule_broken".
+	// block, or the next one for the mempool. Open checks the newest stored blocks again, and Run the older ones. If
+	// one of them fails, the node goes on, and Node.Warnings has the code "rule_broken".
 	//
 	// The rules are a soft fork that every node should run, so a node that has any ignores ShareGenesis. The functions must
 	// be quick and safe for concurrent use, depend only on their arguments, and not call the node. See docs/own-chain.md.

@@ -14,6 +14,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -148,6 +150,31 @@ func TestStoredBlockThatBreaksARuleIsAWarningUntilItLeavesTheBestChain(t *testin
 	if slices.ContainsFunc(n.Warnings(), isBroken) {
 		t.Errorf("the warning outlasts a reorg: %v", n.Warnings())
 	}
+}
+
+func TestRunningNodeFindsABrokenRuleBelowTheBlocksThatOpenChecks(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	t.Parallel()
+	cfg := nodetest.Config()
+	cfg.FS = vfs.NewMem()
+	cfg.DataDir = "/data"
+	cfg.Params.MaxBlockBytes = 8 << 20
+	cfg.Params.MaxDataBytes = 8 << 20
+	plain := &nodetest.Node{Node: nodetest.Open(t, cfg)}
+	add := func(b *chain.Block) {
+		if _, err := plain.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(nextBlock(t, plain, "bad"))
+	for nonce := range uint64(9) {
+		add(nextBlock(t, plain, "good", plain.Rules().Sign(chain.Transaction{Nonce: nonce, Data: strings.Repeat("x", 7_200_000)}, make([]byte, 32))))
+	}
+	if err := plain.Close(); err != nil {
+		t.Fatal(err)
+	}
+	n := nodetest.Start(t, withOwnRules(cfg))
+	testenv.Await(t, "the warning", func() bool { return strings.Contains(fmt.Sprint(n.Warnings()), "at block 1: rule own: a bad text") })
 }
 
 func TestOwnRulesNeedAMinedChainOfOnesOwn(t *testing.T) {

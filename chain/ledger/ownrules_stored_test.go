@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -37,6 +38,13 @@ func (w *world) reopenWithHeaderRule(check func(chain.Header) error) *bytes.Buff
 	return log
 }
 
+func (w *world) checkOlderBlocks(ctx context.Context) {
+	w.t.Helper()
+	if err := w.ledger.CheckOlderBlocks(ctx); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
 func refuseEachHeader(chain.Header) error { return errors.New("no blocks") }
 
 func TestOpenFindsTheLowestStoredBlockThatBreaksARule(t *testing.T) {
@@ -60,10 +68,11 @@ func TestOpenReadsNoBlocksWithoutOwnRules(t *testing.T) {
 	w.extend(w.text("alice", 0, "good"))
 	w.read = func() { t.Error("a block was read") }
 	w.reopen(smallPool)
+	w.checkOlderBlocks(t.Context())
 	w.read = nil
 }
 
-func TestOpenChecksAtMostTenThousandBlocks(t *testing.T) {
+func TestOpenChecksTenThousandBlocksAndLeavesTheOlderOnesForLater(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	w := newWorld(t)
 	var blocks []*chain.Block
@@ -79,6 +88,24 @@ func TestOpenChecksAtMostTenThousandBlocks(t *testing.T) {
 	}
 	w.reopenWithHeaderRule(refuseEachHeader)
 	w.wantBrokenRule(3, 3)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	w.checkOlderBlocks(ended)
+	w.wantBrokenRule(3, 3)
+	w.checkOlderBlocks(t.Context())
+	w.wantBrokenRule(1, 1)
+
+	w.reopenWithHeaderRule(func(h chain.Header) error {
+		if h.Height == 2 {
+			return errors.New("not this block")
+		}
+		return nil
+	})
+	if found := w.ledger.BrokenRule(); found != nil {
+		t.Errorf("want Open to leave out block 2, got %+v", found)
+	}
+	w.checkOlderBlocks(t.Context())
+	w.wantBrokenRule(2, 1)
 }
 
 func TestOpenChecksAtMost64MB(t *testing.T) {
@@ -92,4 +119,26 @@ func TestOpenChecksAtMost64MB(t *testing.T) {
 	}
 	w.reopenWithHeaderRule(refuseEachHeader)
 	w.wantBrokenRule(2, 2)
+	w.checkOlderBlocks(t.Context())
+	w.wantBrokenRule(1, 1)
+}
+
+func TestStoredSideBranchThatBreaksARuleDoesNotBecomeTheBestChain(t *testing.T) {
+	w := newWorld(t)
+	best := w.grow("a", "g")
+	side := w.grow("x", "g", w.text("alice", 0, "bad"))
+	for _, b := range []*chain.Block{best, w.grow("b", "a"), side, w.grow("y", "x")} {
+		if _, err := w.ledger.AddBlocks(fromSync, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.reopenWithRule(refuseBadTexts)
+	tip := w.ledger.Tip().Tip.Hash
+	if w.names[tip] != "b" {
+		t.Fatalf("want the tip b before the branch grows, got %s", w.names[tip])
+	}
+	_, err := w.ledger.AddBlocks(fromSync, w.grow("z", "y"))
+	if !errors.Is(err, chain.ErrInvalid) || w.ledger.Tip().Tip.Hash != tip {
+		t.Errorf("want a refusal at the tip b, got %v at %s", err, w.names[w.ledger.Tip().Tip.Hash])
+	}
 }

@@ -15,7 +15,7 @@ import (
 // branchError is the error of a branch that cannot be executed.
 type branchError struct {
 	branch []chain.Hash // from the invalid block to the branch's tip
-	err    error        // matches chain.ErrInvalidState, or chain.ErrInvalid for a timestamp between slots
+	err    error        // matches chain.ErrInvalidState, or chain.ErrInvalid for a timestamp between slots or a rule of the program
 }
 
 func (e *branchError) Error() string { return fmt.Sprintf("block %s: %v", e.branch[0], e.err) }
@@ -78,6 +78,11 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 	history := at.History()
 	for i, hash := range branch {
 		b := blocks[i]
+		if find(staged, hash) == nil { // A plain node or an earlier version of the program may have stored it.
+			if err := l.own.checkBlock(b); errors.Is(err, chain.ErrInvalid) {
+				return batch, accounts, &branchError{branch[i:], err}
+			}
+		}
 		diff, err := l.rules.VerifyAndExecute(b, accounts.get)
 		if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
 			return batch, accounts, &branchError{branch[i:], err}

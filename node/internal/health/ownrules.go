@@ -25,7 +25,7 @@ func RuleBroken(b *BrokenRule) []Check {
 	fix := fmt.Sprintf("if the rule is new, let it begin at a later height, above the tip; "+
 		"otherwise stop this program and remove the blocks with lp2pnode chain rollback %d --data-dir %s", b.Height-1, input.Quote(b.Dir))
 	if b.CheckedFrom > 1 {
-		fix += fmt.Sprintf(" (the blocks below %d were not checked, so the next start may name an earlier one)", b.CheckedFrom)
+		fix += fmt.Sprintf(" (the blocks below %d are not checked yet, so the running node may name an earlier one)", b.CheckedFrom)
 		if b.Height == b.CheckedFrom {
 			block += " or earlier"
 		}
