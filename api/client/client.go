@@ -74,7 +74,8 @@ type Client struct {
 	missed    atomic.Pointer[time.Time]            // when noteMiss has last reported a miss
 	connected atomic.Pointer[time.Time]            // when an answer has last said that its node is not cut off
 	adopted   atomic.Pointer[chainview.Recoveries] // the recoveries that the node has last shown, or nil
-	trusted   *[]chain.Hash                        // of TrustRecoveries; nil trusts all
+	trusted   *[]chain.Hash                        // of TrustRecoveries, or nil
+	refused   atomic.Pointer[[]chain.Hash]         // the recoveries for which the node's last answer was refused, or nil
 
 	cutOff    atomic.Pointer[string] // nil unless the node is cut off
 	onWarning atomic.Pointer[func(Diagnosis)]
@@ -91,7 +92,7 @@ type Client struct {
 //
 // With several URLs that are separated by commas, the client uses the first node that is up to date,
 // and changes to the next when that one fails or falls behind. It then repeats its reads, but not a
-// submission that may have arrived. If the nodes have different final blocks, it follows most of them, or
+// submission that may have arrived. If the nodes have different histories, it follows most of them, or
 // fails with [CodeDisagreement]. Otherwise it believes each of them as it believes a single one.
 // Calls that need the token of api.token fail, because they act on one particular node.
 func New(baseURL string) *Client {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/failover"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -24,10 +25,18 @@ func (c *Client) PreferChain(genesis chain.Hash) {
 // of them, and each node and each receipt that depends on another one. Without arguments, it says that there was none.
 // Call it before the first request.
 //
-// Without this call, a recovery counts while more than half of the nodes that answer have adopted it, and the client
-// warns of it. A recovery has no signatures, so a single operator can make one.
+// Without this call, no recovery counts for a [Sender] or a verdict, because a recovery has no signatures and a single
+// operator can make one. Other reads accept a node with any recovery.
 func (c *Client) TrustRecoveries(hashes ...chain.Hash) {
 	c.trusted = new(slices.Clone(hashes))
+}
+
+// TrustedRecoveries returns the hashes of [Client.TrustRecoveries].
+func (c *Client) TrustedRecoveries() []chain.Hash {
+	if c == nil || c.trusted == nil {
+		return nil
+	}
+	return slices.Clone(*c.trusted)
 }
 
 // otherRecoveriesError is the refusal of a node that does not have exactly the named recoveries.
@@ -40,12 +49,19 @@ func (c *Client) checkTrust(adopted []chain.Hash) error {
 	if c.trusted == nil {
 		return nil
 	}
-	if unnamed := recoveries.Unnamed(adopted, *c.trusted); unnamed != nil {
-		return otherRecoveriesError{lasting(CodeRecovery,
-			"the node at %s has adopted %w, %s: use another node, or name this hash if the validators' operators have agreed on it",
-			c.base, failover.ErrUntrusted, unnamed[0])}
+	unnamed := recoveries.Unnamed(adopted, *c.trusted)
+	if unnamed == nil {
+		c.refused.Store(nil)
+		return nil
 	}
-	return nil
+	c.refused.Store(&unnamed)
+	return c.refusalFor(unnamed)
+}
+
+func (c *Client) refusalFor(unnamed []chain.Hash) error {
+	return otherRecoveriesError{lasting(CodeRecovery,
+		"the node at %s has adopted %w, %s: use another node, or name it if the validators' operators have agreed on it",
+		c.base, failover.ErrUntrusted, strings.ReplaceAll(string(chainview.JoinRecoveries(unnamed)), " ", " and "))}
 }
 
 // checkAdopted is checkTrust for all recoveries of a node, which must also include each named one. The lack of one
@@ -63,12 +79,35 @@ func (c *Client) checkAdopted(adopted []chain.Hash) error {
 	return nil
 }
 
-// noteRecoveries tells the caller on which recoveries the result of a call depends.
-// A node of a list leaves that to the list's client, because the selector may hold back its answer.
-func (c *Client) noteRecoveries(ctx context.Context, result error) {
+// guardResult returns the result of a call, or a refusal in its place if the call is a part of a write or a verdict, and the
+// node has a recovery that does not count there. A node of a list leaves that to the list's client, because the selector
+// may hold back its answer.
+func (c *Client) guardResult(ctx context.Context, result error) error {
+	if c.isListed {
+		return result
+	}
 	hasAnswered := result == nil || errors.As(result, new(*Problem))
-	if hasAnswered && !c.isListed {
-		chainview.NoteRecoveries(ctx, c.adoptedRecoveries().Hashes())
+	if !hasAnswered {
+		c.reportRefused(ctx)
+		return result
+	}
+	if unnamed := recoveries.Refused(ctx, recoveries.Unnamed(c.adoptedRecoveries().Hashes(), c.TrustedRecoveries())); unnamed != nil {
+		return c.inUse().refusalFor(unnamed)
+	}
+	return result
+}
+
+// reportRefused tells the guard of a call that has failed for which recoveries the client has refused its nodes. The
+// error of a list names only one node, which may simply be down.
+func (c *Client) reportRefused(ctx context.Context) {
+	nodes := []*Client{c}
+	if c.list != nil {
+		nodes = c.list.clients
+	}
+	for _, node := range nodes {
+		if unnamed := node.refused.Load(); unnamed != nil {
+			recoveries.Refused(ctx, *unnamed)
+		}
 	}
 }
 
@@ -80,7 +119,7 @@ func (c *Client) adoptedRecoveries() chainview.Recoveries {
 	return ""
 }
 
-// noteProvedRecoveries takes the recoveries from a proof. A proxy or a dishonest node may have left them out of
+// noteProvedRecoveries takes the recoveries from a proof or a status. A proxy or a dishonest node may have left them out of
 // the headers. A receipt has only those before its block, so a shorter list says nothing.
 func (c *Client) noteProvedRecoveries(hashes []chain.Hash) error {
 	if err := c.checkTrust(hashes); err != nil {

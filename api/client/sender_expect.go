@@ -41,9 +41,9 @@ func (e *expectation) isDone() bool {
 }
 
 // mayExpect leaves out an item whose caller needs no receipt, because that takes a block more than finality.
-// A client that trusts only some recoveries needs one, because it cannot rely on a node to name its recoveries.
+// A client of several nodes needs one, so that it leaves a node whose receipt shows a recovery that its headers hide.
 func (d *driver) mayExpect(it *item) bool {
-	return hasValidators(d.rules) && (it.job.receipts || it.hook != nil || d.client.trusted != nil)
+	return hasValidators(d.rules) && (it.job.receipts || it.hook != nil || d.client.list != nil)
 }
 
 func (it *item) expected() bool { return it.State == SendPending && !it.accepted.IsZero() }

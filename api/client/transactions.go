@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 // Transaction is a transaction in other JSON. It keeps its canonical bytes.
@@ -225,7 +227,7 @@ type ReceiptCheck struct {
 	Findings *[]record.Finding `json:"findings,omitempty" doc:"all that limits or contradicts the proof, the deciding one first"`
 
 	// Recoveries is nil if there are none. A pointer keeps the type comparable.
-	Recoveries *[]chain.Hash `json:"recoveries,omitempty" doc:"the node's recoveries that the request has not named; the verdict rests on them, and nobody signs one"`
+	Recoveries *[]chain.Hash `json:"recoveries,omitempty" doc:"the node's recoveries that the request has not named, so that the result is at best NOT PROVED YET"`
 
 	Organisation string `json:"organisation,omitempty" doc:"for which the sender wrote; absent if that is not proved"`
 
@@ -238,9 +240,13 @@ type ReceiptCheck struct {
 }
 
 // VerifyReceipt asks the node whether a receipt, in any JSON form, is consistent, and whether the
-// node's best chain proves it. An inconsistent one is a *Problem.
+// node's best chain proves it, which needs each recovery of the node in [Client.TrustRecoveries]. An inconsistent one is a *Problem.
 func (c *Client) VerifyReceipt(ctx context.Context, raw []byte) (*ReceiptCheck, error) {
-	return call[*ReceiptCheck](ctx, c, http.MethodPost, verifyPath, raw)
+	path := verifyPath
+	if trusted := c.TrustedRecoveries(); len(trusted) > 0 {
+		path += "?recovery=" + strings.ReplaceAll(string(chainview.JoinRecoveries(trusted)), " ", ",")
+	}
+	return call[*ReceiptCheck](ctx, c, http.MethodPost, path, raw)
 }
 
 // Explain checks every rule on the JSON of a block or transaction, in any layout, which the node need

@@ -21,7 +21,6 @@ type Trusted struct {
 	At      string          `json:"at"`      // when the maker's node had these blocks
 
 	Predecessors []json.RawMessage `json:"predecessors,omitempty"` // parameters of earlier ledgers
-	Recoveries   []string          `json:"recoveries,omitempty"`   // hashes of those on which Hashes rest, unless the maker has named them
 }
 
 // Checker returns an HTML file that verifies receipts without a node. Its policy allows only its own script

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
 // A Finding is one fact that limits or contradicts a proof.
@@ -164,7 +163,6 @@ func (r *report) verdict() Verdict {
 		}
 	}
 	v.Summary, v.Basis, v.Notice = printable(r.summary(v.Status)), printable(r.basis()), printable(r.notice(v.Status))
-	v.Summary += recoveries.Suffix(r.unnamedRecoveries())
 	r.issued = v
 	return v
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
-// UnnamedRecoveries returns the recoveries on which the verdict rests, although Options.Recoveries does not name them.
-// They are those of the node whose answers it takes. Nobody signs a recovery, so that node's operator may have made
+// UnnamedRecoveries returns the recoveries of the node that was asked which Options.Recoveries does not name.
+// With any, the result is at best NotProved. Nobody signs a recovery, so that node's operator may have made
 // them alone, and its chain may lack records of the ledger.
 func (v Verdict) UnnamedRecoveries() []chain.Hash {
 	if v.report == nil {
@@ -18,11 +18,8 @@ func (v Verdict) UnnamedRecoveries() []chain.Hash {
 }
 
 func (r *report) unnamedRecoveries() []chain.Hash {
-	switch {
-	case r.adopted != nil:
+	if r.adopted != nil {
 		return r.adopted.UnnamedRecoveries()
-	case r.Node == nil:
-		return nil
 	}
 	return recoveries.Unnamed(r.Adopted, r.Recoveries)
 }
@@ -34,7 +31,7 @@ func (r *report) explainRecoveries() []string {
 	return []string{recoveries.Advice(r.unnamedRecoveries())}
 }
 
-// saySilent words CodeNodeSilent, which also stands for a node that the user's recoveries rule out.
+// saySilent words CodeNodeSilent, which also stands for a node that lacks a named recovery.
 func (r *report) saySilent() phrase {
 	if errors.Is(r.Unanswered.Node, recoveries.ErrOther) {
 		return say("the node has other recoveries")

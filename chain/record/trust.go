@@ -63,7 +63,7 @@ func (r *report) findAnchor() {
 		r.accept(byNode)
 	case r.certified:
 		r.accept(byGenesis)
-	case r.untrusted != nil:
+	case r.untrusted != nil || r.unnamedRecoveries() != nil:
 		r.add(NotProved, CodeUntrustedRecovery, nil)
 	default:
 		r.add(NotProved, CodeNoTrust, nil)
@@ -89,7 +89,10 @@ func (r *report) contradiction() otherBlock {
 }
 
 func (r *report) checkNodeAnswered() {
-	if r.Unanswered.Node != nil {
+	switch {
+	case r.unnamedRecoveries() == nil && r.Unanswered.Node != nil:
 		r.add(Valid, CodeNodeSilent, nil)
+	case r.unnamedRecoveries() != nil && !r.has(CodeUntrustedRecovery):
+		r.add(NotProved, CodeUntrustedRecovery, nil)
 	}
 }

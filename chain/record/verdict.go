@@ -32,8 +32,8 @@ type Options struct {
 	Node *Node
 	// Recoveries are the hashes of the recoveries of validators that you trust (protocol §12.9).
 	Recoveries []chain.Hash
-	// Adopted is a node's word on its own recoveries. If the verdict takes the answers of Node, it says which of them
-	// are not among Recoveries. That changes neither its Result nor its Code.
+	// Adopted is a node's word on its own recoveries. If one of them is not among Recoveries, the result is
+	// at best NotProved.
 	Adopted []chain.Hash
 	// Standing is a node's word on what became of the record. Without Current, only Stolen changes the Result.
 	Standing *Standing

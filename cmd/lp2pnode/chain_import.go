@@ -42,14 +42,10 @@ know that it has not voted since the export, pass --not-voted to let it vote imm
 	i := &importer{cli: c}
 	cmd.Flags().StringVar(&i.finality, "finality", "", "Read the finality certificates from this `PATH` instead of FILE.finality.")
 	cmd.Flags().BoolVar(&i.notVoted, "not-voted", false, "Confirm that this validator has not voted since the last finalized block of the export.")
-	recoveries := cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`.")
-	return c.withResults(c.withSettings(cmd, func(ctx context.Context, args []string) error {
-		for _, text := range *recoveries {
-			hash, err := chain.ParseHash(text)
-			if err != nil {
-				return usagef("--recovery: want a hash of 64 hex digits, got %.80q", text)
-			}
-			i.opts.Recoveries = append(i.opts.Recoveries, hash)
+	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`.")
+	return c.withResults(c.withSettings(cmd, func(ctx context.Context, args []string) (err error) {
+		if i.opts.Recoveries, err = c.settings.namedRecoveries(cmd); err != nil {
+			return err
 		}
 		if args[0] != "-" || i.finality != "" {
 			switch file, err := os.Open(cmp.Or(i.finality, args[0]+finalitySuffix)); {

@@ -21,21 +21,11 @@ const userPatience = 30 * time.Second
 
 // command runs a line with the flags that name the nodes, and reports whether it has succeeded.
 func (h *histories) command(ctx context.Context, line string) bool {
-	line += " --api " + h.address + h.recoveryFlag()
+	line += " --api " + h.address + recoveryFlags(h.named)
 	var out lockedText
 	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "@", h.dir+string(filepath.Separator))), h.env, strings.NewReader(""), io.Discard, &out)
 	h.note("%s: exit %d %s", line, code, out.text.String())
 	return code == exitSuccess && ctx.Err() == nil
-}
-
-func (h *histories) recoveryFlag() string {
-	switch {
-	case h.named == nil:
-		return ""
-	case len(h.named) == 0:
-		return " --recovery none"
-	}
-	return recoveryFlags(h.named)
 }
 
 type lockedText struct {
@@ -95,9 +85,7 @@ func (h *histories) startServices() {
 	node := client.New(h.address)
 	node.HTTP.Transport = h.virtualNetwork
 	node.OnWarning(func(d client.Diagnosis) { h.note("gateway: %s", d.Detail) })
-	if h.named != nil {
-		node.TrustRecoveries(h.named...)
-	}
+	node.TrustRecoveries(h.named...)
 	dir := filepath.Join(h.dir, "gateway")
 	sender := client.NewSender(node, h.gatewayKey.Private(), client.SenderConfig{Dir: dir})
 	server, err := serve.Open(ctx, serve.Config{Disk: datadir.OSFiles(), Node: node, Sender: sender, Dir: dir, Token: "token", Timeout: userPatience - time.Second, MaxFileBytes: 1})

@@ -202,8 +202,8 @@ func TestRecoveryFlagAdmitsOnlyTheNamedRecovery(t *testing.T) {
 		recovery := h.loseQuorum(h.nodes[0])
 		h.adopt(h.nodes[0], recovery)
 		hash := recovery.Hash().String()
-		if _, _, errs := execute(t, h.env, "record", "--text", "x", "--key", "files", "--wait", "--api", virtualAddress(0)); !strings.Contains(errs, "depend on the recovery "+hash) {
-			t.Errorf("want a warning without the flag, got %s", errs)
+		if _, _, errs := execute(t, h.env, "record", "--text", "x", "--key", "files", "--wait", "--api", virtualAddress(0)); !strings.Contains(errs, "a recovery that you have not named, "+hash) {
+			t.Errorf("want a refusal without the flag, got %s", errs)
 		}
 		silent := roundTripFunc(func(r *http.Request) (*http.Response, error) { // like a faulty proxy, or a dishonest node
 			response, err := h.RoundTrip(r)

@@ -45,7 +45,7 @@ A record is shown as "pending" until it is finalized or, on a chain without vali
 confirmations. It is then shown as "recorded". The command waits for this if validators can finalize
 the record within seconds, or if you pass --wait or --receipt. A receipt proves the record to people
 who have no node, and --proof writes it as a single HTML file that they can open in a browser.`,
-		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  lp2pnode record app.log --lines --follow --receipt app.jsonl --recovery none\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
+		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  lp2pnode record app.log --lines --follow --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
 	}
 	r := &recorder{cli: c}
 	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` instead of a file.")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -9,6 +10,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 )
+
+// recoverySetting is no setting of a node, so the settings file of a data directory cannot have it. Whoever runs
+// the node may have made the recovery, and must not be the one who names it.
+var recoverySetting = setting{name: "recovery", field: field{kind: kindList}}
 
 // withRecoveryHint adds the flag to a warning that asks the user to name a recovery.
 func withRecoveryHint(d client.Diagnosis) string {
@@ -19,42 +24,48 @@ func withRecoveryHint(d client.Diagnosis) string {
 }
 
 // addRecoveryFlag adds the flag that namedRecoveries reads.
-// The flag has no environment variable, because a command that is copied into a script or a unit would then silently
-// lose its protection.
 func addRecoveryFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`, and refuse a node that lacks it or has adopted another one. "+
-		"Repeat the flag for several, or pass none if there was none. Without it, a recovery counts while most of your nodes that answer have adopted it, and the command says so.")
+	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`, and refuse a node that lacks it. "+
+		"No other recovery counts. Repeat the flag for several, or pass none to override LP2P_RECOVERY and --config.")
 	return cmd
 }
 
-// limitRecoveries passes --recovery on to a client, if it is given.
-func limitRecoveries(cmd *cobra.Command, node *client.Client) error {
-	hashes, err := namedRecoveries(cmd)
-	if hashes != nil {
-		node.TrustRecoveries(hashes...)
-	}
-	if err == nil && hashes == nil && cmd.Flags().Changed("recovery") {
-		return usagef("--recovery is empty: pass the hash of a recovery, or none")
-	}
+// limitRecoveries lets a client use only the nodes that have exactly the named recoveries.
+func (s *settings) limitRecoveries(cmd *cobra.Command, node *client.Client) error {
+	hashes, err := s.namedRecoveries(cmd)
+	node.TrustRecoveries(hashes...)
 	return err
 }
 
-// namedRecoveries returns the hashes of --recovery. They are empty for none, and nil if the flag has no value.
-func namedRecoveries(cmd *cobra.Command) (hashes []chain.Hash, err error) {
-	if !cmd.Flags().Changed("recovery") {
-		return nil, nil
+// namedRecoveries returns the hashes of --recovery, of its variable, or of the configuration file.
+func (s *settings) namedRecoveries(cmd *cobra.Command) ([]chain.Hash, error) {
+	if cmd.Flags().Changed("recovery") {
+		texts, err := cmd.Flags().GetStringSlice("recovery")
+		if err != nil {
+			return nil, err
+		}
+		text := strings.Join(texts, ",")
+		if len(input.List(text)) == 0 {
+			return nil, usagef("--recovery is empty: pass the hash of a recovery, or none")
+		}
+		return parseRecoveries(value{text, fromFlag, "--recovery"})
 	}
-	texts, err := cmd.Flags().GetStringSlice("recovery")
-	if err != nil {
-		return nil, err
+	if text := s.env.setting(recoverySetting.name); text != "" {
+		return parseRecoveries(value{text, fromEnvironment, variable(recoverySetting.name)})
 	}
+	_, err := s.readNamedFile()
+	return s.recoveries, err
+}
+
+func parseRecoveries(v value) (hashes []chain.Hash, err error) {
+	texts := input.List(v.text)
 	if slices.Equal(texts, []string{"none"}) {
-		return []chain.Hash{}, nil
+		return nil, nil
 	}
 	for _, text := range texts {
 		hash, err := input.Hash(text)
 		if err != nil {
-			return nil, usagef("--recovery: want hashes of 64 hex digits, or only the word none, got %.80q", text)
+			return nil, usagef("%s: want hashes of 64 hex digits, or only the word none, got %.80q", v.at(recoverySetting.name), text)
 		}
 		hashes = append(hashes, hash)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
@@ -66,7 +65,7 @@ data directory.`,
 		aside := trial.NextAside(vfs.Default, dir)
 		had := datadir.SnapshotFiles(dir)
 		formerName := savedName(dir).text
-		ctx, seen := chainview.WatchRecoveries(ctx)
+		ctx, guard := recoveries.Only(ctx)
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
 		if err == nil {
@@ -80,7 +79,7 @@ data directory.`,
 		}
 		needsBootstrap := !knowsAddresses(dir) && ending.ReadMarker(dir) == nil
 		result := fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick, "needs_bootstrap": needsBootstrap}
-		adopted := seen.Hashes()
+		adopted := guard.Unnamed()
 		if adopted != nil {
 			result["recoveries"] = adopted
 		}

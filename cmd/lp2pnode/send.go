@@ -99,7 +99,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if s.node, err = c.options.client(ctx); err != nil {
 			return err
 		}
-		if err := limitRecoveries(cmd, s.node); err != nil {
+		if err := c.settings.limitRecoveries(cmd, s.node); err != nil {
 			return err
 		}
 		if s.wait || cmd.Flags().Changed("receipt") && !cmd.Flags().Changed("lines") { // lines do not wait for the node

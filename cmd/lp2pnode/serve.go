@@ -72,7 +72,7 @@ func newServe(c *cli) *cobra.Command {
 		Use:     "serve",
 		Short:   "Run an HTTP gateway that signs and submits records for other applications.",
 		Long:    aboutServe,
-		Example: "  lp2pnode serve --token-file serve.token --recovery none\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem --recovery none",
+		Example: "  lp2pnode serve --token-file serve.token\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem",
 	}
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")
@@ -109,7 +109,7 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if err := s.prepare(ctx, log.Logger); err != nil {
 		return err
 	}
-	if err := limitRecoveries(cmd, s.sender.node); err != nil {
+	if err := s.settings.limitRecoveries(cmd, s.sender.node); err != nil {
 		return err
 	}
 	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {

@@ -25,7 +25,7 @@ type verdict struct {
 
 	Findings []record.Finding `json:"findings"` // all of them, the deciding one first
 
-	Recoveries []chain.Hash `json:"recoveries,omitempty"` // on which it rests, although --recovery does not name them
+	Recoveries []chain.Hash `json:"recoveries,omitempty"` // of the node, which --recovery does not name
 
 	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 

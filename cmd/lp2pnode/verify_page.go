@@ -8,8 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
-	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
@@ -55,7 +53,7 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	if node == nil {
 		return nil, err
 	}
-	ctx, seen := chainview.WatchRecoveries(ctx)
+	ctx, _ = recoveries.Only(ctx, v.recoveries...)
 	status, err := node.Status(ctx)
 	isAbsent := err != nil && ctx.Err() == nil && !errors.Is(err, recoveries.ErrOther)
 	if isAbsent && !v.options.given("api") && !v.options.given("data-dir") {
@@ -81,18 +79,5 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	for _, h := range headers {
 		known.Hashes = append(known.Hashes, h.Hash[:]...)
 	}
-	known.Recoveries = v.warnOfRecoveries(seen.Hashes())
 	return known, err
-}
-
-// warnOfRecoveries returns those of a node's recoveries that --recovery does not name, and warns if there are any.
-func (v *verifier) warnOfRecoveries(adopted []chain.Hash) (hashes []string) {
-	unnamed := recoveries.Unnamed(adopted, v.recoveries)
-	if unnamed != nil {
-		fmt.Fprintln(v.err, "warning: the page has the blocks of a node"+recoveries.Suffix(unnamed)+".", recoveries.Advice(unnamed))
-	}
-	for _, hash := range unnamed {
-		hashes = append(hashes, hash.String())
-	}
-	return hashes
 }

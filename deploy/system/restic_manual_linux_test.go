@@ -145,7 +145,7 @@ func TestManualRestoresAGatewayAndALogFollowerOnANewMachine(t *testing.T) {
 	o.addUnit("lp2pnode-serve", unit(textOf("../lp2pnode-serve.service"))+" --data-dir var/lib/lp2pnode-serve")
 	o.addUnit("record-app", "export XDG_DATA_HOME=$ROOT/var/recorder\n"+unit(readPage(t, "logs.md")))
 	o.write("passphrase", "correct horse")
-	o.write("etc/default/lp2pnode-serve", "OPTIONS='--recovery none --address "+gateway+"'\nLP2P_API="+o.api+"\n")
+	o.write("etc/default/lp2pnode-serve", "OPTIONS='--address "+gateway+"'\nLP2P_API="+o.api+"\n")
 	const asRecorder = " --data-dir var/recorder/lp2pnode --passphrase-file passphrase"
 	o.succeed(`lp2pnode token add writers` + inService + ` | grep -om1 'LP2P_TOKEN=\S*' >>etc/default/lp2pnode-serve
 		for key in "--data-dir var/lib/lp2pnode-serve" "` + asRecorder + `"; do

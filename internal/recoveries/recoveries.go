@@ -1,5 +1,5 @@
-// Package recoveries finds the recoveries that a user has not named, and has the notice with which a result says that it
-// rests on them. Nobody signs a recovery, so one operator can make it alone, and no proof can tell it from an agreed one.
+// Package recoveries keeps writers and verdicts from a recovery that the user has not named, and has the words for
+// it. Nobody signs a recovery, so one operator can make it alone, and no proof can tell it from an agreed one.
 package recoveries
 
 import (
@@ -35,7 +35,10 @@ func Unnamed(adopted, named []chain.Hash) (unnamed []chain.Hash) {
 	return unnamed
 }
 
-// Suffix returns the end of the first line of a result that rests on unnamed recoveries. Without any, it returns "".
+// NodeHasUnnamed is what a verdict or an audit says about a node that it has refused for its recoveries.
+const NodeHasUnnamed = "the node has adopted a recovery that you have not named"
+
+// Suffix returns the end of the first line about a local chain that rests on unnamed recoveries. Without any, it returns "".
 func Suffix(unnamed []chain.Hash) string {
 	if len(unnamed) == 0 {
 		return ""
@@ -53,7 +56,7 @@ func Advice(unnamed []chain.Hash) string {
 		names = append(names, "the recovery "+hash.String())
 	}
 	return fmt.Sprintf("This copy of the chain depends on %s. Nobody signs a recovery, so one operator can make one alone and leave out records. "+
-		"Ask the operators of other validators which recoveries they have agreed on, and check receipts with their answer: "+
-		"lp2pnode verify --recovery HASH, or lp2pnode verify --recovery none if there was none.",
+		"Ask the operators of other validators which recoveries they have agreed on, and name only those: "+
+		"lp2pnode verify --recovery HASH.",
 		strings.Join(names, " and "))
 }

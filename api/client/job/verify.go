@@ -12,10 +12,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
 // VerifyOptions say what to compare with a receipt, and which node to ask.
@@ -54,8 +54,8 @@ type VerifyOptions struct {
 // An RFC 3161 time-stamp carries its receipt, or gets it from Client.
 // A folder of RecordOptions.Receipts stands for its newest file.
 //
-// If the node has adopted a recovery that Recoveries does not name, the verdict says so, and keeps its result. To
-// refuse such a node, call [client.Client.TrustRecoveries].
+// If the node has adopted a recovery that neither Recoveries nor [client.Client.TrustRecoveries] names, its answers do
+// not count, and the result is at best NotProved.
 //
 // An error means that an input cannot be read, so there is no verdict. A node that fails is no
 // error: the verdict says what is not known without it.
@@ -69,7 +69,8 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	if err != nil {
 		return nil, err
 	}
-	ctx, seen := chainview.WatchRecoveries(ctx)
+	o.Recoveries = slices.Concat(o.Recoveries, o.Client.TrustedRecoveries())
+	ctx, guard := recoveries.Only(ctx, o.Recoveries...)
 	o.preferChain(o.Genesis) // for a time-stamp that carries no receipt
 	file, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
@@ -88,9 +89,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 			}
 			readCheckpoints(ctx, r, &known)
 		}
-		if seen.IsOutermost() {
-			known.Adopted = slices.Concat(known.Adopted, seen.Hashes())
-		}
+		known.Adopted = slices.Concat(known.Adopted, guard.Unnamed())
 		return record.Verify(receipt, known), ctx.Err()
 	}
 	switch file.Kind {

@@ -10,7 +10,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/records/signedfor"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
@@ -44,6 +43,10 @@ func (o *VerifyOptions) preferChain(ledger *chain.Rules) {
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 	o.preferChain(signedfor.Chain(r.Transaction, o.Predecessors...))
 	node, err := askAboutBlocks(ctx, o.Client, r)
+	hasReceiptsHistory := node != nil && node.Block == r.Tip.Hash
+	if hasReceiptsHistory && recoveries.Refused(ctx, recoveries.Unnamed(r.Finality.Recoveries(), o.Recoveries)) != nil {
+		node, err = nil, recoveries.ErrOther // A proxy or a dishonest node has left the recovery out of its answers.
+	}
 	if !o.IfNeeded || errors.Is(err, recoveries.ErrOther) {
 		facts.Unanswered.Node = err
 	}
@@ -52,9 +55,6 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 			facts.Unanswered.Standing = err
 		}
 		return
-	}
-	if node.Block == r.Tip.Hash { // A proxy or a dishonest node may leave the recoveries out of the headers.
-		chainview.NoteRecoveries(ctx, r.Finality.Recoveries())
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
 	node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)

@@ -117,11 +117,10 @@ export function concludeChecked({ v, batch, facts, damagedProof, foreign }, dema
  * Returns the chain of a saved checker.
  * @param {import("./finality.js").Genesis} genesis
  * @param {number} from the height of the first hash @param {string[]} hashes of final blocks in a row
- * @param {string} at when its maker knew them
- * @param {string[]} [recoveries] on which the hashes rest, unless the maker has named them @returns {Chain}
+ * @param {string} at when its maker knew them @returns {Chain}
  */
-export function savedChain(genesis, from, hashes, at, recoveries = []) {
+export function savedChain(genesis, from, hashes, at) {
   const place = `the chain ${genesis.name}, as the maker of this page knew it on ${at}`;
   const known = (/** @type {{height: number}} */ { height }) => ({ hash: hashes[height - from] ?? "", final: true });
-  return { genesis, factsOf: async (r) => ({ blocks: { place, header: known(r.header), tip: known(r.tip), saved: true }, recoveries }) };
+  return { genesis, factsOf: async (r) => ({ blocks: { place, header: known(r.header), tip: known(r.tip), saved: true } }) };
 }

@@ -23,7 +23,7 @@ export const PRECEDENCE = [
 
   ranked(NOT_PROVED, "receipt", "other_hash needs_receipt_file cannot_check"),
   ranked(NOT_PROVED, "items", "all_erased cannot_check left_out excluded unreadable ambiguous_path line_extended log_goes_on"),
-  ranked(NOT_PROVED, "receipt", "timestamp_unrecorded no_receipt_yet no_trust untrusted_recovery node_lacks_block"),
+  ranked(NOT_PROVED, "receipt", "timestamp_unrecorded no_receipt_yet untrusted_recovery no_trust node_lacks_block"),
   ranked(NOT_PROVED, "receipt", "not_witnessed bad_checkpoint organisation_unproved subject_unproved status_unknown"),
   ranked(NOT_PROVED, "items", "log_grown no_receipt_yet"),
 

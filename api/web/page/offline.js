@@ -6,9 +6,8 @@ import { fill } from "./dom.js";
 import { parseGenesis, parsePredecessors } from "./finality.js";
 import { count } from "./format.js";
 import { receiptForm } from "./receiptview.js";
-import { explainRecoveries } from "./wordsrecovery.js";
 
-/** @typedef {{genesis: any, from: number, hashes: string, at: string, predecessors?: unknown[], recoveries?: string[]}} Trusted as package web writes it */
+/** @typedef {{genesis: any, from: number, hashes: string, at: string, predecessors?: unknown[]}} Trusted as package web writes it */
 
 async function startOffline() {
   const [place, file, outcome, about, json] = ["place", "file", "outcome", "about", "trusted"].map((id) =>
@@ -27,10 +26,9 @@ async function startOffline() {
         && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
       ".",
       hashes.length > 0 && " If you trust the person who gave it to you, there is nothing else to compare for these blocks.",
-      trusted.recoveries !== undefined && ` ${explainRecoveries(trusted.recoveries)}`,
       genesis.validators !== null && " For a block that it does not know, it relies on the signatures of the validators.",
       predecessors.length > 0 && ` It also checks the receipts of these earlier ledgers: ${predecessors.map((p) => p.name).join(", ")}.`);
-    form = receiptForm({ ...savedChain(genesis, trusted.from, hashes, trusted.at, trusted.recoveries), predecessors });
+    form = receiptForm({ ...savedChain(genesis, trusted.from, hashes, trusted.at), predecessors });
   }
   place.append(form.form);
   outcome.append(form.out);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { checkFile, concludeChecked, savedChain } from "../page/check.js";
+import { checkFile, concludeChecked } from "../page/check.js";
 import { parsePredecessors } from "../page/finality.js";
 import { copyOf } from "../page/folder.js";
 import { nodeChain } from "../page/nodefacts.js";
@@ -45,8 +45,4 @@ test("the verdict of a node's page names the recoveries that the user has not, a
     }[pathname] ?? []);
   });
   await wantOnlyANotice(await nodeChain());
-});
-
-test("so does the verdict of a verifier that was saved from such a node", async () => {
-  await wantOnlyANotice(savedChain(genesis, tip.height, [tip.hash], "1 May 2026", [FIRST, SECOND]));
 });

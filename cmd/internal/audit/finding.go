@@ -110,7 +110,7 @@ type Verdict struct {
 	Basis    string        `json:"basis"`
 	Findings []Finding     `json:"findings"` // the deciding one first
 
-	Recoveries []chain.Hash `json:"recoveries,omitempty"` // on which it rests, although the user has not named them
+	Recoveries []chain.Hash `json:"recoveries,omitempty"` // of the node, which the user has not named
 }
 
 // findings is the list to which the checks add.

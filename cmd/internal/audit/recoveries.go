@@ -1,43 +1,38 @@
 package audit
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
-// addRecoveries says on which unnamed recoveries a finished verdict rests. seen has those of all answers of the node.
-// The notice is no finding, because the node of an agreed recovery looks exactly like that of a lone one.
-func (v *Verdict) addRecoveries(ctx context.Context, seen *chainview.Seen, o job.VerifyOptions) {
-	v.explainRefusedNode()
-	unnamed := recoveries.Unnamed(seen.Hashes(), o.Recoveries)
-	if unnamed == nil || hasOtherChain(ctx, o) {
+var errUnnamedRecovery = errors.New(recoveries.NodeHasUnnamed)
+
+// addUnnamedRecoveries keeps an audit from being VALID if the node was refused for recoveries that the user has not named.
+// That node has answered, so it no longer counts as silent.
+func (all *findings) addUnnamedRecoveries(unnamed []chain.Hash) {
+	if len(unnamed) == 0 {
 		return
 	}
-	v.Recoveries = unnamed
-	v.Summary += recoveries.Suffix(unnamed)
-	v.Basis += " " + recoveries.Advice(unnamed)
+	*all = slices.DeleteFunc(*all, func(f Finding) bool { return f.Code == record.CodeNodeSilent })
+	*all = slices.Insert(*all, 0, Finding{Result: record.NotProved, Code: record.CodeUntrustedRecovery, err: errUnnamedRecovery})
 }
 
-// explainRefusedNode adds to the basis why the named recoveries rule out the node, if they do. That error has the hash and the advice.
-func (v *Verdict) explainRefusedNode() {
+// explainRecoveries adds to a finished verdict why the node was refused for its recoveries, if it was.
+func (v *Verdict) explainRecoveries(unnamed []chain.Hash) {
+	if len(unnamed) > 0 {
+		v.Recoveries = unnamed
+		v.Basis += " " + recoveries.Advice(unnamed)
+		return
+	}
 	for _, f := range v.Findings {
-		if errors.Is(f.err, recoveries.ErrOther) {
+		if errors.Is(f.err, recoveries.ErrOther) { // The node lacks a named one, and the error has its hash.
 			v.Basis += fmt.Sprintf(" The node was not checked: %v.", f.err)
 			return
 		}
 	}
-}
-
-// hasOtherChain reports whether the node is certain to have another genesis file, so that its answers have not counted.
-func hasOtherChain(ctx context.Context, o job.VerifyOptions) bool {
-	if o.Genesis == nil {
-		return false
-	}
-	status, err := o.Client.Status(ctx)
-	return err == nil && status.Genesis != o.Genesis.Genesis().Hash
 }

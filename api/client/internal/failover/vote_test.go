@@ -20,7 +20,7 @@ func sideOf(text string) (side []answer) {
 	return side
 }
 
-func TestRecoveryCountsIfMostNodesHaveIt(t *testing.T) {
+func TestReaderFollowsTheHistoryOfMostNodes(t *testing.T) {
 	for _, test := range []struct {
 		name, side, opponents string
 		want                  bool
@@ -32,14 +32,14 @@ func TestRecoveryCountsIfMostNodesHaveIt(t *testing.T) {
 		{"most have it", "a a", "-", false},
 		{"few lack it", "-", "a a", true},
 		{"two recoveries do not add up", "-", "a b", false},
-		{"the adopters of a later one have the earlier one too", "-", "a ab", true},
-		{"the earlier one counts alone", "a", "- ab", false},
-		{"the later one does not", "ab", "- a", true},
-		{"both count", "ab ab", "a", false},
+		{"a later recovery makes another history", "-", "a ab", false},
+		{"the fewest recoveries win a tie", "a", "- ab", true},
+		{"the most lose it", "ab", "- a", true},
+		{"most have both", "ab ab", "a", false},
 		{"a tie of two recoveries", "a", "b", true},
 		{"most nodes have the blocks", "- -", "-", false},
 		{"a tie of blocks", "- -", "- -", true},
-		{"a recovery that does not count ends no tie", "-", "- a", true},
+		{"a lone recovery ends no tie", "-", "- a", true},
 		{"nor does it make one", "- -", "- a", false},
 	} {
 		if got := isOutvoted(sideOf(test.side), sideOf(test.opponents)); got != test.want {
