@@ -25,7 +25,7 @@ func TestMemberThatWasAwayComesBack(t *testing.T) {
 	member := func(name string) *process {
 		listen := freeAddr(t)
 		announce := strings.Replace(listen, "/ip4/", "/dns4/", 1) // because invitations leave out loopback addresses
-		return newProcess(t, name, t.TempDir(), "--listen", listen, "--announce", announce, "--reach=false")
+		return newProcess(t, name, t.TempDir(), "--listen", listen, "--announce", announce, "--reach=false", "--api-auth", "open")
 	}
 	invite := func(owner *process) string { return at(owner, `lp2p1\w+`, "invite") }
 	join := func(p *process, invitation string) (output string) {
