@@ -21,6 +21,7 @@ const NODE_FAULTS = {
   store_unreadable: "this node cannot read its copy of the records",
   ledger_stuck: "this node needs a restart",
   needs_upgrade: "this node needs an upgrade",
+  group_open: "this node lacks the member list of its network",
   duplicate_key: "another machine runs with this node’s key",
 };
 
