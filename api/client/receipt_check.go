@@ -122,7 +122,7 @@ func (c *Client) warnOfRecoveries(hashes []chain.Hash) {
 	for _, hash := range hashes {
 		if _, warned := c.recoveries.LoadOrStore(hash, struct{}{}); !warned {
 			c.warn(Diagnosis{Code: CodeRecovery, Detail: fmt.Sprintf(
-				"the chain and its receipts depend on the recovery %s, which has no signatures: compare this hash with the one that the validators' operators have agreed on, and name it", hash)})
+				"the chain and its receipts depend on the recovery %s, which has no signatures: compare this hash with the one that the validators' operators have agreed on", hash)})
 		}
 	}
 }

@@ -47,6 +47,10 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	for _, key := range keys {
 		where := fmt.Sprintf("%s:%d", path, lines[key])
 		i := slices.Index(names, settingNamed(key))
+		if i < 0 && key == recoverySetting.name {
+			wrong = append(wrong, fmt.Errorf("%s: a data directory cannot name recoveries: use LP2P_RECOVERY or the file of --config", where))
+			continue
+		}
 		if i < 0 {
 			wrong = append(wrong, fmt.Errorf("%s: unknown key %.60q%s", where, key, didYouMean(key, names)))
 			continue
@@ -83,7 +87,7 @@ var (
 // syntaxAdvice says how to correct a line that is not TOML.
 func syntaxAdvice(raw []byte, number int) string {
 	switch line := lineAt(raw, number); {
-	case !utf8.Valid(line):
+	case !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0:
 		return "save the file as UTF-8"
 	case bytes.Contains(line, []byte(`\`)):
 		return aboutBackslashes

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
 // ownPrefix matches envPrefix, and the slips in it that still show for which program a variable is meant.
@@ -32,6 +34,15 @@ func (s *settings) refuseMisspeltVariables() error {
 		return usageError{wrong}
 	}
 	return nil
+}
+
+// checkVariables returns what doctor has to say about the variables that would stop a node.
+func (s *settings) checkVariables() []doctor.Result {
+	err := s.refuseMisspeltVariables()
+	if err == nil {
+		return nil
+	}
+	return []doctor.Result{{Check: "settings", Found: "a node does not start in this environment", Fix: oneLine(err)}}
 }
 
 // shortName is the length up to which a name may have only one slip. Two would turn it into another word, as HOME into NAME.

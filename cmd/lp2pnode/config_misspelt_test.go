@@ -20,6 +20,16 @@ func TestNearMissOfASettingIsRefused(t *testing.T) {
 	}
 }
 
+func TestDoctorNamesTheVariableThatStopsANode(t *testing.T) {
+	got := newSettings(environment{"LP2P_MEMBER_ONLY=true"}).checkVariables()
+	if len(got) != 1 || got[0].OK || !strings.Contains(got[0].Fix, "LP2P_MEMBERS_ONLY") {
+		t.Errorf("want one failed check with the right name, got %+v", got)
+	}
+	if got := newSettings(environment{"LP2P_MEMBERS_ONLY=true"}).checkVariables(); got != nil {
+		t.Errorf("want no result for a right name, got %+v", got)
+	}
+}
+
 func TestOtherVariablesStopNoNode(t *testing.T) {
 	names := strings.Fields(`LP2P_API_CERT LP2P_API_KEY LP2P_API_HOSTS LP2P_CONFIG LP2P_TOKEN LP2P_PASSPHRASE LP2P_RECOVERY
 		LP2P_PORT LP2P_SERVICE_HOST LP2P_SERVICE_PORT_API LP2P_PORT_9471_TCP_ADDR LP2P_API_PORT LP2P_API_SERVICE_HOST LP2PNODE_API_PORT
@@ -35,7 +45,7 @@ func TestOtherVariablesStopNoNode(t *testing.T) {
 }
 
 func TestMisspeltVariableStopsEachStartBeforeItWrites(t *testing.T) {
-	for _, line := range []string{"", "run", "join 127.0.0.1:1", "found union --organisation north --with south"} {
+	for _, line := range []string{"", "run", "config", "join 127.0.0.1:1", "found union --organisation north --with south"} {
 		dir := t.TempDir()
 		// If the variable were overlooked, the profile would stop the command with another message.
 		env := []string{"XDG_DATA_HOME=" + dir, "LP2P_MEMBER_ONLY=true", "LP2P_PROFILE=none"}

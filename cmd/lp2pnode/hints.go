@@ -52,7 +52,6 @@ var hints = []hint{
 	{hasClientCode(client.CodeTokenNeeded), advise("set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir"), exitFailure},
 	{hasClientCode(client.CodeTokenInvalid), advise("set it in " + tokenVariable), exitFailure},
 	{hasClientCode(client.CodeBadProof), advise("tell that node's operator, and name another node with --api"), exitFailure},
-	{hasClientCode(client.CodeRecovery), advise("the flag for that is --recovery"), exitFailure},
 	{hasClientCode(client.CodeOutbox), advise("the outbox is below --data-dir"), exitFailure},
 	{hasClientCode(client.CodeUnderpaid), advise("run record --resume all with the same --key, --api and --data-dir"), exitFailure},
 	{hasClientCode(client.CodePaymentRefused), advise("if lp2pnode account shows that it was not paid, run the command again"), exitFailure},

@@ -9,19 +9,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
 // recoverySetting is no setting of a node, so the settings file of a data directory cannot have it. Whoever runs
 // the node may have made the recovery, and must not be the one who names it.
 var recoverySetting = setting{name: "recovery", field: field{kind: kindList}}
-
-// withRecoveryHint adds the flag to a warning that asks the user to name a recovery.
-func withRecoveryHint(d client.Diagnosis) string {
-	if d.Code == client.CodeRecovery {
-		return d.Detail + "; the commands that send or verify have the flag --recovery for that"
-	}
-	return d.Detail
-}
 
 // addRecoveryFlag adds the flag that namedRecoveries reads.
 func addRecoveryFlag(cmd *cobra.Command) *cobra.Command {
@@ -50,6 +43,11 @@ func (s *settings) namedRecoveries(cmd *cobra.Command) ([]chain.Hash, error) {
 		}
 		return parseRecoveries(value{text, fromFlag, "--recovery"})
 	}
+	return s.configuredRecoveries()
+}
+
+// configuredRecoveries returns the hashes of the variable, or else those of the configuration file.
+func (s *settings) configuredRecoveries() ([]chain.Hash, error) {
 	if text := s.env.setting(recoverySetting.name); text != "" {
 		return parseRecoveries(value{text, fromEnvironment, variable(recoverySetting.name)})
 	}
@@ -70,4 +68,11 @@ func parseRecoveries(v value) (hashes []chain.Hash, err error) {
 		hashes = append(hashes, hash)
 	}
 	return hashes, nil
+}
+
+// unnamedRecoveries returns those of a local chain's recoveries that the settings do not name. A command that only names
+// them goes on if the settings are wrong.
+func (s *settings) unnamedRecoveries(adopted []chain.Hash) []chain.Hash {
+	named, _ := s.configuredRecoveries()
+	return recoveries.Unnamed(adopted, named)
 }

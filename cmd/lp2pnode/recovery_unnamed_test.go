@@ -175,6 +175,7 @@ func (r recoveryReader) checkSettings(line string) {
 	write(stored, key)
 	defer os.Remove(stored)
 	r.want(line, exitUsage, "^NOT PROVED YET")
+	r.want("config check "+stored, exitUsage, "cannot name recoveries: use LP2P_RECOVERY")
 }
 
 // checkLibrary uses one Go client, which has not been told of the recovery, for a write, a verdict and a read.
@@ -235,4 +236,7 @@ func (r recoveryReader) checkRestore(h *histories) {
 		r.t.Errorf("want the recovery in the result of restore, got %+v", found)
 	}
 	r.wantNotice("chain verify --data-dir @archive", exitSuccess)
+	named := &desk{t: r.t, dir: r.dir, env: append(slices.Clone(r.env), "LP2P_RECOVERY="+r.hash.String())}
+	named.want("chain verify --data-dir @archive", exitSuccess, "verified from genesis\n$")
+	named.want("restore @backup --data-dir @named", exitSuccess, "^[^\n]*verified\n")
 }

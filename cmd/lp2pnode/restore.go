@@ -92,9 +92,10 @@ data directory.`,
 			c.warnOfLeftOut(leftOut, args[0], dir)
 		}
 		c.emit(result)
-		c.out.printf("%s has chain %s up to block %d, %s: %s%s%s\n", dir, b.ChainID, b.Height, b.Tip, done, checkedText(b.Quick), recoveries.Suffix(adopted))
-		if adopted != nil {
-			c.out.printf("%s\n", recoveries.Advice(adopted))
+		unnamed := c.settings.unnamedRecoveries(adopted)
+		c.out.printf("%s has chain %s up to block %d, %s: %s%s%s\n", dir, b.ChainID, b.Height, b.Tip, done, checkedText(b.Quick), recoveries.Suffix(unnamed))
+		if unnamed != nil {
+			c.out.printf("%s\n", recoveries.Advice(unnamed))
 		}
 		if len(added) > 0 {
 			c.out.printf("The snapshot has added %s. Remove each key that does not belong on this machine.\n", strings.Join(added, ", "))

@@ -56,7 +56,7 @@ func Advice(unnamed []chain.Hash) string {
 		names = append(names, "the recovery "+hash.String())
 	}
 	return fmt.Sprintf("This copy of the chain depends on %s. Nobody signs a recovery, so one operator can make one alone and leave out records. "+
-		"Ask the operators of other validators which recoveries they have agreed on, and name only those: "+
-		"lp2pnode verify --recovery HASH.",
+		"Ask the operators of other validators which recoveries they have agreed on, and name only those, "+
+		"in LP2P_RECOVERY or with lp2pnode verify --recovery HASH.",
 		strings.Join(names, " and "))
 }

@@ -58,7 +58,11 @@ func (s *Server) health(ctx context.Context) client.Health {
 	_, errJournal := s.recorder.journal.state()
 	_, longest := s.recorder.waiting()
 	_, longestBatch := s.aggregator.waiting()
-	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
+	nodeFix := "ask the node with lp2pnode status, and with the token that serve has"
+	if client.CodeOf(errWriter) == client.CodeRecovery {
+		nodeFix = "the node has other recoveries than serve: restart serve with the agreed ones in --recovery, or with another node"
+	}
+	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), nodeFix)
 	health.Checks[0].Detail = describeFailover(s.cfg.Node.Failover())
 	if client.CodeOf(errWriter) == client.CodeLedgerEnded {
 		check("writer", false, "the ledger has ended: restart serve with a node of the next ledger")
