@@ -191,11 +191,12 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if check, err := c.VerifyReceipt(t.Context(), receipt.Canonical()); err != nil || check.Code != record.CodeNodeLacksBlock {
-		t.Errorf("a node without a quorum vouches for a block that is not final: %+v, %v", check, err)
+	var unconfirmed, check client.ReceiptCheck
+	_, raw := postJSON(t, url+"/v1/receipts/verify?accept=stolen", receipt.Canonical())
+	if err := json.Unmarshal(raw, &unconfirmed); err != nil || unconfirmed.Code != record.CodeNodeLacksBlock {
+		t.Errorf("a node without a quorum vouches for a block that is not final: %+v, %v", unconfirmed, err)
 	}
-	var check client.ReceiptCheck
-	_, raw := postJSON(t, url+"/v1/receipts/verify?trust="+receipt.Tip.Hash.String(), receipt.Canonical())
+	_, raw = postJSON(t, url+"/v1/receipts/verify?trust="+receipt.Tip.Hash.String(), receipt.Canonical())
 	if err := json.Unmarshal(raw, &check); err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || check.Proved || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
 		t.Errorf("got %+v, %v", check, err)
 	}

@@ -60,8 +60,7 @@ func (c *Client) checkTrust(adopted []chain.Hash) error {
 
 func (c *Client) refusalFor(unnamed []chain.Hash) error {
 	return otherRecoveriesError{lasting(CodeRecovery,
-		"the node at %s has adopted %w, %s: use another node or, if the validators' operators have agreed on it, "+
-			"start again with this hash in --recovery or LP2P_RECOVERY (in Go, Client.TrustRecoveries)",
+		"the node at %s has adopted %w, %s: use another node, or name it if the validators' operators have agreed on it",
 		c.base, failover.ErrUntrusted, strings.ReplaceAll(string(chainview.JoinRecoveries(unnamed)), " ", " and "))}
 }
 

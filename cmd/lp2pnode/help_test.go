@@ -228,7 +228,7 @@ func TestHintForAnUnknownFlagNamesNoFlagWithAnotherMeaning(t *testing.T) {
 		"record --fees 1":     "--fee",
 		"record --txet x":     "--text",
 		"record --resiept x":  "",
-		"record --reciept x":  "--receipt",
+		"record --recepit x":  "--receipt",
 		"record --subjekts x": "--subject",
 	} {
 		status, _, errs := execute(t, nil, strings.Fields(line)...)

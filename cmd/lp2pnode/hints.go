@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
+	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
@@ -52,6 +53,7 @@ var hints = []hint{
 	{hasClientCode(client.CodeTokenNeeded), advise("set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir"), exitFailure},
 	{hasClientCode(client.CodeTokenInvalid), advise("set it in " + tokenVariable), exitFailure},
 	{hasClientCode(client.CodeBadProof), advise("tell that node's operator, and name another node with --api"), exitFailure},
+	{hasClientCode(client.CodeRecovery), advise("a command takes the hashes from --recovery or LP2P_RECOVERY when it starts"), exitFailure},
 	{hasClientCode(client.CodeOutbox), advise("the outbox is below --data-dir"), exitFailure},
 	{hasClientCode(client.CodeUnderpaid), advise("run record --resume all with the same --key, --api and --data-dir"), exitFailure},
 	{hasClientCode(client.CodePaymentRefused), advise("if lp2pnode account shows that it was not paid, run the command again"), exitFailure},
@@ -63,6 +65,7 @@ var hints = []hint{
 	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},
 	{wraps(nodeerr.ErrMinerAddress), advise("remove --miner-address"), exitFailure},
 	{wraps(nodeerr.ErrNoValidators), advise("see lp2pnode chain rollback --help"), exitFailure},
+	{wraps(recovery.ErrNotEnded), advise("if the quorum is lost, start the node and leave out --reopen"), exitFailure},
 	{wraps(nodeerr.ErrFinalBlock), advise("if the block is from the future, see lp2pnode validator recover --help"), exitFailure},
 }
 

@@ -58,7 +58,11 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	o.Options = archive.Options{
 		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
 		Delay: func(why error) {
-			line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why))
+			reason := oneLine(why)
+			if client.CodeOf(why) == client.CodeRecovery { // Waiting alone may not end this one.
+				reason = withHint(why)
+			}
+			line.note("The lines wait in " + r.receipt + ". Trying again: " + reason)
 			outages.noteWait()
 		},
 		Progress: func(items uint64) {

@@ -46,7 +46,7 @@ func (e environment) speller(name string) (clean cleaner, known bool) {
 		return firstOf(cleanHash, cleanHeight, cleanWord), true
 	case "HEIGHT", "AMOUNT", "CONFIRMATIONS", "N", "VERSION":
 		return firstOf(cleanUint, cleanWord), true
-	case "KIND", "LEVEL", "FORMAT", "ORDER":
+	case "CODE", "KIND", "LEVEL", "FORMAT", "ORDER":
 		return firstOf(cleanWord), true
 	case "HOST:PORT":
 		return firstOf(cleanOff, cleanTrimmed), true

@@ -10,12 +10,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 )
 
+// ErrNotEnded is the error of Reopen for a ledger that goes on.
+var ErrNotEnded = errors.New("the ledger has not ended on this node, so there is nothing to reopen")
+
 // Reopen returns the file with which these validators continue an ended ledger (protocol §12.14). A recovery needs a
 // block above the last one, and no node of an ended ledger makes or accepts one, so the file brings an empty block of
 // the producer. Nobody may change the ledger meanwhile.
 func Reopen(ctx context.Context, l *ledger.Ledger, p Producer, validators chain.Validators) (*File, error) {
 	if !ending.Holds(l) {
-		return nil, errors.New("the ledger has not ended on this node, so there is nothing to reopen: if the quorum is lost, start the node and leave out --reopen")
+		return nil, ErrNotEnded
 	}
 	if validators[ending.Address] > 0 {
 		return nil, fmt.Errorf("%s is the keyless validator that has ended the ledger: leave it out", ending.Address)
