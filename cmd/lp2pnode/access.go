@@ -92,6 +92,7 @@ func (o *options) doctorConfig() doctor.Config {
 	return doctor.Config{
 		Node: o.node, API: reachable(o.api), Ports: o.tryPorts, AdoptsChain: o.adoptsChain(),
 		Token: o.env.tokenFor(reachable(o.api)), Reading: o.reading(), Certificate: o.access.checkCertificate,
+		NeedsOwnNode: o.namesOnlyDirectory() && !isOfWriter(o.node.DataDir),
 	}
 }
 

@@ -3,7 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"sync"
 
@@ -15,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
 // What a command needs a data directory or a node for.
@@ -174,7 +178,10 @@ func (o *options) client(ctx context.Context) (*client.Client, error) {
 		if isOfNode(dir) {
 			return o.clientOfStartingNode(ctx, address)
 		}
-		if !exists(keysIn(dir).Dir()) { // A directory that has only keys is that of a writer, which any node can serve.
+		if _, err := os.Stat(keysIn(dir).Dir()); errors.Is(err, fs.ErrPermission) {
+			return o.clientOfUnreadableDirectory(ctx, address)
+		}
+		if !isOfWriter(dir) {
 			return nil, errNoNode(dir)
 		}
 	}
@@ -204,6 +211,20 @@ func (o *options) chainOfDirectory() (_ localChain, isRequired bool) {
 // isOfNode reports whether a node has used a data directory, or is about to. A starting node writes its token first.
 func isOfNode(dir string) bool {
 	return hasChain(dir) || exists(filepath.Join(dir, datadir.NodeKeyName)) || exists(filepath.Join(dir, tokenName))
+}
+
+// isOfWriter reports whether a data directory has only keys, so that any node can serve it.
+func isOfWriter(dir string) bool { return !isOfNode(dir) && exists(keysIn(dir).Dir()) }
+
+// clientOfUnreadableDirectory is for the directory of another user, such as that of a service. Only the node at the default
+// address can say that it uses the directory.
+func (o *options) clientOfUnreadableDirectory(ctx context.Context, address string) (*client.Client, error) {
+	dir := o.node.DataDir
+	status, err := o.awaitStatus(ctx, client.New(address)) // It has no token, because the node may be another one.
+	if err == nil && userdir.Same(status.DataDir, dir) {
+		return o.clientAt(address), nil
+	}
+	return nil, cmp.Or(ctx.Err(), fmt.Errorf("cannot read %s to find its node: run the command as the directory's owner, or name the node with --api", shellQuote(dir)))
 }
 
 // clientOfDirectory is clientAt for the address in node.json. It fails if another node answers there, which may have taken

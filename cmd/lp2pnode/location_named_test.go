@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/doctor"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -322,6 +323,34 @@ func TestNamedDirectoryWaitsForItsStartingNode(t *testing.T) {
 		}
 		if err != nil {
 			t.Errorf("with api-auth %q: %v", auth, err)
+		}
+	}
+}
+
+func TestDoctorTakesAnotherNodeOnlyForADirectoryOfKeys(t *testing.T) {
+	other := newWatchedNode(t, node.LANParams(), api.AuthAuto)
+	for entry, want := range map[string]string{"": "no node uses", "keys": "chain lan at height 0"} {
+		dir := t.TempDir()
+		if err := os.MkdirAll(filepath.Join(dir, entry), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		o, err := newSettings(environment{"LP2P_DATA_DIR=" + dir}).options()
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := o.doctorConfig()
+		cfg.API = strings.TrimPrefix(other.url, "http://") // The other node has the default address.
+		ctx, stop := context.WithCancel(t.Context())
+		found := ""
+		_ = doctor.Run(ctx, cfg, func(r doctor.Result) { // It ends with the error of ctx.
+			if r.Check == "node" && found == "" {
+				found = r.Found
+				stop()
+			}
+		})
+		stop()
+		if !strings.Contains(found, want) {
+			t.Errorf("with %q: want %q, got %q", entry, want, found)
 		}
 	}
 }
