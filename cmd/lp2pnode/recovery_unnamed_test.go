@@ -147,6 +147,8 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		r.wantNoNotice("status" + honest)
 		d.want("withdraw diploma --key files --wait"+lone+named, exitSuccess, "")
 		r.wantUnproved(export+lone, exitSuccess) // It quotes the verdict on that record.
+		d.want("record --text later --key files --receipt @later.json"+lone+named, exitSuccess, "")
+		d.want("verify @later.json --genesis @genesis.json --data-dir @missing", exitUsage, "no node with an API uses .*--recovery "+r.hash.String())
 		r.checkRoute(h)
 		r.checkRestore(h)
 	})
