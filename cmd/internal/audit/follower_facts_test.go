@@ -240,7 +240,7 @@ func TestReceiptFilesAndCopiesAreAsPrivateAsTheirLog(t *testing.T) {
 		s.log("app.log", "a\n")
 		stop := s.follow()
 		must(audit.HandOver(s.t.Context(), audit.Pair{Receipt: s.path("r.jsonl"), Log: s.path("app.log")}, audit.Pair{Receipt: s.path("x"), Log: s.path("y")}))
-		want(s.t, mode("r.jsonl")|mode("x")|mode("y"), 0o600)
+		want(s.t, mode("r.jsonl")|mode("r.jsonl.links")|mode("x")|mode("x.links")|mode("y"), 0o600)
 		check(os.Chmod(s.path("r.jsonl"), 0o660))
 		s.rotate("app.log.1", "b\n")
 		want(s.t, strings.Count(stop(), "more users can read it"), 1)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"unicode/utf16"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
@@ -41,9 +42,13 @@ func (l linksFile) each(visit func(loglink.Link)) error {
 	return nil
 }
 
-// add appends a receipt on a line of its own, and syncs it.
+// add appends a receipt on a line of its own, and syncs it. A new file gets the readers of the receipt file.
 func (l linksFile) add(r *chain.Receipt) error {
-	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.OpenFile(l.path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o666) })
+	if _, err := os.Lstat(l.path); errors.Is(err, fs.ErrNotExist) {
+		readers := safefile.AccessOf(strings.TrimSuffix(l.path, loglink.Suffix))
+		return readers.Write(l.path, []byte(string(r.Canonical())+"\n"))
+	}
+	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.OpenFile(l.path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600) })
 	if err != nil {
 		return err
 	}
