@@ -52,7 +52,7 @@ who have no node, and --proof writes it as a single HTML file that they can open
 	cmd.Flags().StringVar(&r.subject, "subject", "", "Give the record a public subject with this `NAME`. The record supersedes your last one with the same subject.")
 	cmd.Flags().BoolVar(&r.embed, "embed", false, "Store the file's content on the chain as well.")
 	cmd.Flags().BoolVar(&r.hidden, "hidden", false, "With --embed, also record the hidden files of a directory.")
-	cmd.Flags().BoolVar(&r.allowEmpty, "allow-empty", false, "Let an empty file supersede a document that has content.")
+	cmd.Flags().BoolVar(&r.allowEmpty, "allow-empty", false, "Let an empty input supersede a document that has content.")
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait until the record is settled, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID` to --fee. Pass all to raise all of them.")

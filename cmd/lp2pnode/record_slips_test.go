@@ -41,6 +41,9 @@ func TestEmptyInputSupersedesADocumentOnlyIfTheUserSaysSo(t *testing.T) {
 	d.want("record @report --subject report", exitSuccess, "pending")
 	for range 2 { // while the documents are pending, and when they are in a block
 		d.want("record @empty --subject report", exitUsage, refusal)
+		if code, _, stderr := execute(t, d.env, "record", "--text", " ", "--subject", "report"); code != exitUsage || !strings.Contains(stderr, "would supersede") {
+			t.Errorf("a text of white space: got status %d and %s", code, stderr)
+		}
 		d.want("record @blank --subject report --again", exitUsage, refusal)
 		d.want("record @empty --subject "+unnamed, exitUsage, refusal)
 		d.mine(1)

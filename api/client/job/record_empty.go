@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -10,7 +11,7 @@ import (
 )
 
 // CheckEmptyVersion fails with [CodeEmptyVersion] if a key's record of an empty file would supersede a document with
-// content, or if the node is too far behind to tell. [Record] calls it unless AllowEmpty is set.
+// content, or if the node is too far behind to tell. For a text of white space, empty is nil. [Record] calls it unless AllowEmpty is set.
 func CheckEmptyVersion(ctx context.Context, node *client.Client, from chain.Address, subject string, empty *record.File) error {
 	last, lag, err := lastVersion(ctx, node, from, subject)
 	switch {
@@ -27,9 +28,9 @@ func CheckEmptyVersion(ctx context.Context, node *client.Client, from chain.Addr
 // hasContent reports whether a record is a document that differs from an empty file.
 func hasContent(r record.Record, empty *record.File) bool {
 	if r.File != nil {
-		return r.File.Size > 0 && r.File.SHA256 != empty.SHA256
+		return r.File.Size > 0 && (empty == nil || r.File.SHA256 != empty.SHA256)
 	}
-	return r.Text != "" && !r.Withdrawn
+	return strings.TrimSpace(r.Text) != "" && !r.Withdrawn
 }
 
 // lastVersion returns the last record of a key's issuer about a subject, or the zero Record. It reads the pool before

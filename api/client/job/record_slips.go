@@ -93,10 +93,14 @@ func (r *recording) warnOfContent(one *item) {
 
 // checkEmpty refuses an empty input that would supersede a document with content.
 func (r *recording) checkEmpty(ctx context.Context, one *item) error {
-	if r.AllowEmpty || one.subject == "" || one.short == nil {
+	name, content := r.Path, []byte(one.short)
+	if r.Text != "" {
+		name, content = "the text", []byte(r.Text)
+	}
+	if r.AllowEmpty || one.subject == "" || content == nil {
 		return nil
 	}
-	what := emptyinput.Describe(one.short)
+	what := emptyinput.Describe(content)
 	if what == "" {
 		return nil
 	}
@@ -105,7 +109,7 @@ func (r *recording) checkEmpty(ctx context.Context, one *item) error {
 	}
 	err := CheckEmptyVersion(ctx, r.node, r.sender.Address(), one.subject, record.Parse(one.data).File)
 	if codeOf(err) == CodeEmptyVersion {
-		return errorf(CodeEmptyVersion, "nothing is recorded, because %s %s, and %w: check whether the program that writes it has failed", r.Path, what, err)
+		return errorf(CodeEmptyVersion, "nothing is recorded, because %s %s, and %w: check whether the program that writes it has failed", name, what, err)
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import { follow } from "./follow.js";
 import { count, summary } from "./format.js";
 import { recordList } from "./history.js";
 import { refuseListed } from "./ignorecheck.js";
-import { trimValue } from "./input.js";
+import { encodingOf, trimValue } from "./input.js";
 import { fileRecord, sizeOf } from "./keys.js";
 import { awaitReceipt, firstRecord } from "./lookup.js";
 import { actionButton, CHANGED, Unreadable } from "./row.js";
@@ -261,7 +261,9 @@ export async function showFile(field, row, file, signal) {
  * @param {File} file @param {string} sha256 @param {string} subject @param {string} from
  */
 async function confirmEmptyVersion(file, sha256, subject, from) {
-  if (file.size > 512 || (await file.text()).trim() !== "") return;
+  if (file.size > 512) return;
+  const { encoding } = await encodingOf(file);
+  if (new TextDecoder(encoding).decode(await file.arrayBuffer()).trim() !== "") return;
   const { organisation, pending } = await get("/v1/accounts/" + from);
   const { record: last, behind } = await firstRecord({ subject, from: organisation ?? from, order: "newest" }, (r) => r.standing.status !== "stolen");
   const hasContent = last?.file ? last.file.size > 0 && last.file.sha256 !== sha256 : last && !last.withdrawal;

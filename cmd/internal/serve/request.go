@@ -53,7 +53,7 @@ func requestKey(h http.Header) (chain.Hash, error) {
 // recordOrder is what a request asks for.
 type recordOrder struct {
 	record.Record
-	emptiness string // how its file is empty, or "" if that has content or the request allows it
+	emptiness string // how its file or text is empty, or "" if that has content or the request allows it
 }
 
 // readRecord returns the record that a request asks for. With a name in its query, the body is a
@@ -90,8 +90,12 @@ func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted
 		return wanted, invalid("subject: %v", err)
 	}
 	hasWholeFile := wanted.File != nil && wanted.File.Size == uint64(len(start)) // JSON has that only for the size 0
-	if hasWholeFile && query["allow_empty"] == nil {
+	switch {
+	case query["allow_empty"] != nil:
+	case hasWholeFile:
 		wanted.emptiness = emptyinput.Describe(start)
+	case wanted.Text != "":
+		wanted.emptiness = emptyinput.Describe([]byte(wanted.Text))
 	}
 	return wanted, nil
 }

@@ -144,15 +144,18 @@ func TestEmptyFileSupersedesADocumentOnlyIfTheRequestSaysSo(t *testing.T) {
 	}
 	const upload = "?name=a&subject=report"
 	described := fmt.Sprintf(`{"file":{"name":"a","size":0,"sha256":"%x"},"subject":"report"}`, sha256.Sum256(nil))
+	const blank = `{"text":" \n","subject":"report"}`
 	w.valid(post("first", upload, ""))
 	w.valid(post("second", upload, "figures"))
 	w.valid(post("first", upload, ""))
-	for _, a := range []answer{post("k", upload, ""), post("k", upload, "\n"), post("k", "", described), post("k", upload+"&allow_empty=false", "")} {
+	for _, a := range []answer{post("k", upload, ""), post("k", upload, "\n"), post("k", "", described), post("k", "", blank), post("k", upload+"&allow_empty=false", "")} {
 		w.wantProblem(a, http.StatusBadRequest, "invalid_request")
 	}
 	w.wantRecords(2)
 	w.valid(post("k", "?allow_empty=true", described))
-	w.wantRecords(3)
+	w.valid(post("blank", "", blank))
+	w.valid(post("after", upload, ""))
+	w.wantRecords(5)
 }
 
 func FuzzDigest(f *testing.F) {

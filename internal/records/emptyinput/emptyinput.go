@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
@@ -19,7 +20,7 @@ func Describe(content []byte) string {
 		return ""
 	case len(content) == 0:
 		return "is empty"
-	case len(bytes.TrimSpace(content)) == 0:
+	case len(bytes.TrimSpace(input.Text(content))) == 0: // A shell on Windows may write just a byte order mark.
 		return "has only white space"
 	case packed.Readable(format) && isAtEnd(packed.Unpack(format, bytes.NewReader(content))):
 		return "is an empty file compressed with " + format
