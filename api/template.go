@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 )
 
 const templateDescription = `Find the block's nonce and hash as in §4 of the protocol, change nothing else, and send it to
@@ -20,9 +21,9 @@ type templateInput struct {
 	Data  string        `query:"data" doc:"the miner's note, at most 256 bytes of UTF-8"`
 }
 
-// check returns a problem if no valid block could have these fields.
+// check returns a problem if no valid block could have these fields, or if nobody could own its reward.
 func (in *templateInput) check() error {
-	if _, err := chain.ParseAddress(string(in.Miner)); err != nil {
+	if err := payee.Check(in.Miner); err != nil {
 		return newProblem(http.StatusUnprocessableEntity, "query.miner: %v", err)
 	}
 	if len(in.Data) > chain.MaxNoteBytes {

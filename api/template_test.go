@@ -84,6 +84,7 @@ func TestTemplateNamesWhatIsWrongWithItsParameters(t *testing.T) {
 		templatePath + "?miner=12D3KooWcpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN": "is not an Ed25519 peer id",
 		templateOfTestAddress + "&data=x" + strings.Repeat("%C2%B0", 128):            "at most 256 bytes, got 257",
 		templateOfTestAddress + "&data=%FF%0A":                                       `want a note in UTF-8, got "\xff\n"`,
+		templatePath + "?miner=" + string(chain.AddressOf(make([]byte, 32))):         "no key can have",
 		templateOfTestAddress + "&data=a&data=b":                                     "want one value",
 		templateOfTestAddress + "&note=a":                                            "query.note: unknown",
 	} {
