@@ -2,12 +2,17 @@ package api
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -62,6 +67,46 @@ func TestConnectSaysWhyThereIsNoPeer(t *testing.T) {
 	}
 	if missing, peers := n.MissingPeers(), n.Network().NodesAndReaders(); len(missing)+len(peers) > 0 {
 		t.Errorf("want no peer, and none to try again, got %v and %+v", peers, missing)
+	}
+}
+
+func TestPeerThatHasLeftAnotherChainIsWelcome(t *testing.T) {
+	for _, dialsFirst := range []string{"the node", "the peer"} {
+		t.Run(dialsFirst, func(t *testing.T) {
+			n, c := startServed(t, toyConfig())
+			cfg := toyConfig()
+			cfg.DataDir = t.TempDir()
+			cfg.FS = vfs.Default
+			cfg.Params.ChainID = "other"
+			foreign := nodetest.Start(t, cfg)
+			_, err := c.ConnectPeer(t.Context(), foreign.Addrs()[0])
+			requireProblem(t, err, http.StatusConflict, "another chain")
+			foreign.Stop()
+			id, err := peer.Decode(foreign.ID())
+			if err != nil {
+				t.Fatal(err)
+			}
+			nodetest.Await(t, "the end of the connection", func() bool {
+				return !slices.ContainsFunc(n.Network().Peers(), func(p p2p.Peer) bool { return p.DisconnectedAt.IsZero() })
+			})
+
+			key := filepath.Join(cfg.DataDir, "node.key")
+			cfg.DataDir = t.TempDir()
+			cfg.Params = n.Rules().Params
+			if err := os.Rename(key, filepath.Join(cfg.DataDir, "node.key")); err != nil {
+				t.Fatal(err)
+			}
+			if dialsFirst == "the peer" {
+				cfg.Bootstrap = n.Addrs()
+			}
+			corrected := nodetest.Start(t, cfg)
+			if dialsFirst == "the peer" {
+				nodetest.Await(t, "the node to forget the other chain", func() bool { return !n.Network().Banned(id) })
+			}
+			if peers, err := c.ConnectPeer(t.Context(), corrected.Addrs()[0]); err != nil || peers[0].ID != id.String() {
+				t.Errorf("want the same peer, got %+v, %v", peers, err)
+			}
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -75,19 +76,27 @@ func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) 
 	if to.ID == c.host.ID() {
 		return connectError(c.explainOther(to))
 	}
+	wasConnected := c.connected(to.ID)
+	if !wasConnected {
+		c.cfg.Network.ResumeDialing(to.ID) // The user may just have corrected the peer's chain.
+	}
 	if c.cfg.Network.Banned(to.ID) {
 		return connectError(c.explainRefusal(to.ID, e.Text))
 	}
-	wasConnected := c.connected(to.ID)
-	if !wasConnected {
+	isAddressUntried := wasConnected && slices.ContainsFunc(to.Addrs, relayed) // A relay takes no probe for an unknown peer.
+	switch {
+	case !wasConnected:
 		if err := c.dialOnce(ctx, to); err != nil {
 			return c.explainDial(err)
+		}
+	case !isAddressUntried:
+		if failure, ok := errors.AsType[*ConnectError](c.probe(ctx, to)); ok {
+			return connectError("the peer is already connected, but not reachable at this address: "+failure.Problem, failure.Fix)
 		}
 	}
 	if err := c.cfg.Network.AwaitHandshake(ctx, to.ID); err != nil {
 		return c.explainHandshake(e, to.ID, err)
 	}
-	isAddressUntried := wasConnected && e.ID != ""
 	remembered := make(chan struct{})
 	c.send(ctx, func(now time.Time) {
 		defer close(remembered)

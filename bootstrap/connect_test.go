@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // startDialler starts a Connector with a peer book, whose handshakes all end with the same result.
@@ -80,20 +81,61 @@ func TestConnectReachesEachPeerOfANameThatAnswers(t *testing.T) {
 	}
 }
 
-func TestConnectRemembersAnAddressOfAConnectedPeerOnlyIfItHasAnswered(t *testing.T) {
+func TestConnectAcceptsAnAddressOfAConnectedPeerOnlyIfItAnswers(t *testing.T) {
 	t.Parallel()
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	z := &testDNS{ips: map[string][]string{"node.test": {"127.0.0.1"}}}
+	other, id := newHost(t, newKey(t), "0"), "/p2p/"+b.ID().String()
+	z.txt = map[string][]string{
+		"_dnsaddr.closed.test": {"dnsaddr=/ip4/127.0.0.1/tcp/1" + id},
+		"_dnsaddr.both.test":   {"dnsaddr=/ip4/127.0.0.1/tcp/1" + id, "dnsaddr=" + entryWithID(t, b)},
+	}
 	r := startDialler(t, a, Config{Resolver: z.resolver(t)}, nil)
-	given := entries(t, entryWithID(t, b), "node.test:"+portOf(t, b), "/ip4/127.0.0.1/tcp/1/p2p/"+b.ID().String())
-	for _, e := range given {
-		if _, err := r.Connector.Connect(t.Context(), e); err != nil {
-			t.Fatal(err)
+	rows := []struct {
+		address, problem string
+		isRemembered     bool
+	}{
+		{entryWithID(t, b), "", true},
+		{"node.test:" + portOf(t, b), "", true},
+		{"/dns4/node.test/tcp/" + portOf(t, b) + id, "", true},
+		{"/dnsaddr/both.test", "", true},
+		{entryWithID(t, other) + "/p2p-circuit" + id, "", false},
+		{"/ip4/127.0.0.1/tcp/1" + id, "already connected, but not reachable at this address", false},
+		{"/dnsaddr/closed.test", "refused", false},
+		{entryWithoutID(t, other) + id, "another peer answers", false},
+	}
+	for _, row := range rows {
+		_, err := r.Connector.Connect(t.Context(), entries(t, row.address)[0])
+		if (err == nil) != (row.problem == "") || err != nil && !strings.Contains(err.Error(), row.problem) {
+			t.Errorf("%s: want the problem %q, got %v", row.address, row.problem, err)
 		}
 	}
-	if addrs := savedPeers(t, r)[0].Addrs; !ma.Contains(addrs, given[1].Addr) || ma.Contains(addrs, given[2].Addr) {
-		t.Errorf("want the name, but not the closed port, got %v", addrs)
+	addrs := savedPeers(t, r)[0].Addrs
+	for _, row := range rows {
+		isGiven := func(a ma.Multiaddr) bool {
+			return strings.HasPrefix(a.String()+"/", entries(t, row.address)[0].Addr.String()+"/")
+		}
+		if slices.ContainsFunc(addrs, isGiven) != row.isRemembered {
+			t.Errorf("%s: want remembered %t, got %v", row.address, row.isRemembered, addrs)
+		}
 	}
+}
+
+func TestDeadEntryOfANodeWithPeersNeedsNoOtherAddress(t *testing.T) {
+	t.Parallel()
+	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
+	r := startDialler(t, a, Config{Entries: entries(t, "127.0.0.1:1", "/ip4/127.0.0.1/tcp/2/p2p/"+randomPeerID().String())}, nil)
+	advises := func(fix string) func() bool {
+		return func() bool {
+			missing := r.Missing()
+			return len(missing) == 2 && missing[0].Fix == fix && missing[1].Fix == fix
+		}
+	}
+	testenv.Await(t, "the advice to connect a peer", advises(unreachableFix))
+	if _, err := r.Connector.Connect(t.Context(), entries(t, entryWithID(t, b))[0]); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Await(t, "the advice to correct the entries", advises(staleEntryFix))
 }
 
 func TestFailedConnectSaysWhyAndLeavesNothingToDial(t *testing.T) {

@@ -42,6 +42,7 @@ const (
 
 	addressFix     = "check the address, that the node there runs, and that no firewall blocks its port"
 	unreachableFix = addressFix + "; " + problems.NameCurrent
+	staleEntryFix  = addressFix + "; " + problems.CorrectEntry
 	noRouteFix     = "check this machine's network connection"
 	signerFix      = "start the signer and load the key, which each new TCP connection needs (lp2pnode help keys)"
 	refusedFix     = "see lp2pnode ban list, and compare the genesis hash in lp2pnode status on both machines"

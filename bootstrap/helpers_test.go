@@ -80,6 +80,7 @@ type testNetwork struct {
 func (n testNetwork) NodesAndReaders() []peer.ID { return n.host.Network().Peers() }
 func (n testNetwork) Ephemeral(id peer.ID) bool  { return id == n.ephemeral }
 func (n testNetwork) Banned(id peer.ID) bool     { return id == n.banned }
+func (n testNetwork) ResumeDialing(peer.ID)      {}
 func (n testNetwork) RefreshStatuses()           { n.refreshes.Add(1) }
 func (n testNetwork) Changed() <-chan struct{}   { return nil }
 

@@ -95,7 +95,15 @@ func (c *Connector) warn(e *entryState, now time.Time) {
 		one.outage.noteWarning(now)
 	}
 	f := e.outage.last
-	c.log.Warn(failureMessages[f.kind], append(c.logAttrs(concerned), "error", f.problem, "fix", f.fix)...)
+	c.log.Warn(failureMessages[f.kind], append(c.logAttrs(concerned), "error", f.problem, "fix", c.entryAdvice(f.fix))...)
+}
+
+// entryAdvice returns the fix for an entry. A node that has peers needs no other address, but only a correct entry.
+func (c *Connector) entryAdvice(fix string) string {
+	if fix == unreachableFix && len(c.cfg.Network.Nodes()) > 0 {
+		return staleEntryFix
+	}
+	return fix
 }
 
 // failsLike reports whether two entries fail for the same cause. A name that is not resolved is a cause of its own.

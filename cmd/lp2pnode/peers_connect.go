@@ -22,7 +22,8 @@ name or an IP address with an optional port, a multiaddr, or several of these wi
 
 The node remembers the peer like any other that it has dialled, but does not try a failed address
 again. Bans and the member list still apply, and no setting changes. The exit status is 1 if one of
-the addresses leads to no peer.`,
+the addresses leads to no peer. If the peer is connected already, the node checks that it also
+answers at ADDRESS, unless that is an address through a relay.`,
 		Example: "  lp2pnode peers connect 192.168.1.5\n  lp2pnode peers connect /dns4/ledger.example.org/tcp/9470",
 	}), func(ctx context.Context, node *client.Client, args []string) error {
 		entries, err := bootstrap.ParseEntries(args)

@@ -25,6 +25,7 @@ const (
 const (
 	NotListed     = "it is not on this node's member list"
 	NameCurrent   = "if that node has moved or left, give the address of a current one with --bootstrap or lp2pnode peers connect"
+	CorrectEntry  = "if that node has moved or left, correct or remove its address in --bootstrap"
 	NameMember    = "give the address of a member with --bootstrap"
 	NameNewMember = "if it has joined while this node was away, give its address with --bootstrap or lp2pnode peers connect"
 	NameAnother   = "replace its address in --bootstrap with that of a member, or ask the owner to add it with lp2pnode member add"

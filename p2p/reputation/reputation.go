@@ -204,6 +204,15 @@ func (t *Tracker) PauseDialing(id peer.ID, reason Reason, detail string) (first 
 	return first
 }
 
+// ResumeDialing ends the pause of PauseDialing. A ban stays.
+func (t *Tracker) ResumeDialing(id peer.ID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r, known := t.records.Peek(id); known {
+		r.avoidUntil = time.Time{}
+	}
+}
+
 // MayDial reports whether the node may dial a peer: it is not banned, and was not found
 // on another chain lately (protocol §8).
 func (t *Tracker) MayDial(id peer.ID) bool {

@@ -172,6 +172,20 @@ func TestPeerOfAnotherChainIsAvoidedForTenMinutes(t *testing.T) {
 	})
 }
 
+func TestResumedDialingEndsAPauseButNoBan(t *testing.T) {
+	tracker := New(Config{})
+	if _, err := tracker.BanManually("banned", time.Hour, ""); err != nil {
+		t.Fatal(err)
+	}
+	tracker.PauseDialing("paused", ReasonOtherGenesis, "")
+	for id, want := range map[peer.ID]bool{"paused": true, "unknown": true, "banned": false} {
+		tracker.ResumeDialing(id)
+		if got := tracker.MayDial(id); got != want {
+			t.Errorf("%s: want MayDial %t, got %t", string(id), want, got)
+		}
+	}
+}
+
 func TestHundredsOfRefusalsAreFlooding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tracker, refusals := New(Config{}), 1
