@@ -32,8 +32,11 @@ func newForks(c *cli) *cobra.Command {
 
 When two miners find a block at the same time, the chain forks into two branches, and every node
 follows the one with the most work. If the other branch overtakes it, the node switches branches,
-which is called a reorg. The node then reverts the blocks of the old branch, and returns their
-transactions to the mempool. On a chain with validators, a finalized block counts more than any work.`,
+which is called a reorg. On a chain with validators, a finalized block counts more than any work.
+
+In a reorg, the node reverts the blocks of the old branch. Their transactions return to the mempool,
+unless the new branch has them or conflicts with them, as in a double spend. The command says what
+has become of them, and names those that are lost.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
 	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
@@ -43,12 +46,28 @@ transactions to the mempool. On a chain with validators, a finalized block count
 			return err
 		}
 		report := &forkReport{Blocks: blocks}
-		report.Reorgs, err = node.Reorgs(ctx, 10)
+		report.Reorgs, err = latestReorgs(ctx, node)
 		if err == nil && !c.json {
 			err = report.askStatus(ctx, c, node)
 		}
 		return show(c, printForks)(report, err)
 	})
+}
+
+// latestReorgs returns the last ten reorgs with their blocks and transactions, which the node's list leaves out.
+func latestReorgs(ctx context.Context, node *client.Client) ([]client.Reorg, error) {
+	reorgs, err := node.Reorgs(ctx, 10)
+	if err != nil {
+		return nil, err
+	}
+	for i, listed := range reorgs {
+		whole, err := node.Reorg(ctx, listed.Number)
+		if err != nil {
+			return nil, err
+		}
+		reorgs[i] = *whole
+	}
+	return reorgs, nil
 }
 
 // askStatus adds what only the text for people needs.
@@ -101,9 +120,15 @@ func printForks(out *printer, r *forkReport) {
 		if out.isTerminal() {
 			out.printf("\n")
 			out.row(when, whySwitched(e))
-			out.row("", what)
 		} else {
-			out.printf("\n%s  %s\n    %s\n", when, whySwitched(e), what)
+			out.printf("\n%s  %s\n", when, whySwitched(e))
+		}
+		for _, line := range append([]string{what}, describeReverted(out, e)...) {
+			if out.isTerminal() {
+				out.row("", line)
+			} else {
+				out.printf("    %s\n", line)
+			}
 		}
 	}
 }

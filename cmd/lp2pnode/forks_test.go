@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // Blocks b and c are a side branch, and d branches off it:
@@ -81,6 +82,57 @@ func TestForksSaysWhatHasDecidedAndWhereABranchBegins(t *testing.T) {
 			t.Errorf("%s: want %s, got %v and\n%s", name, row.want, err, &b)
 		}
 	}
+}
+
+func TestForksSaysWhatHasBecomeOfRevertedTransactions(t *testing.T) {
+	reorg := func(length, txCount uint64, states ...client.TxState) client.Reorg {
+		e := client.Reorg{Old: client.Branch{Length: length, Blocks: []client.BlockInfo{{}, {TxCount: txCount}}}}
+		for i, state := range states {
+			e.Transactions = append(e.Transactions, client.RevertedTransaction{ID: chain.Hash{0xa0 + byte(i)}, State: state})
+		}
+		return e
+	}
+	const replaced = client.StateReplaced
+	mixed := reorg(2, 5, client.StateUnknown, client.StateExpired, replaced, client.StatePending, client.StateIncluded)
+	many := reorg(2, 4, replaced, replaced, replaced, replaced)
+	for name, row := range map[string]struct {
+		reorg client.Reorg
+		width int
+		want  string
+	}{
+		"empty blocks":  {reorg(2, 0), 80, `added 0\.$`},
+		"a long branch": {reorg(3, 0), 80, `The last 2 reverted blocks had no transactions\.$`},
+		"a full branch": {reorg(2, 9, client.StatePending), 80, `had 9 transactions\. Of the first 1: 1 waiting in the mempool\.$`},
+		"each fate": {mixed, 80, `blocks had 5 transactions: 1 on the best chain again, 1 waiting in the mempool, 1 replaced by another transaction, ` +
+			`1 dropped from the mempool, 1 no longer known\. a20000…0+ is replaced by another transaction\. a1\S+ is dropped [^.]+\. a0\S+ is no longer known\.$`},
+		"many on a terminal": {many, 80, `a1\S+ is replaced by another transaction\. --wide lists the other 2 that are lost\.$`},
+		"many in a pipe":     {many, 0, `a30{62} is replaced by another transaction\.$`},
+	} {
+		got := printedAt(row.width, func(out *printer) {
+			printForks(out, &forkReport{Blocks: []client.BlockInfo{{Best: true}}, Reorgs: []client.Reorg{row.reorg}})
+		})
+		if !regexp.MustCompile(row.want).MatchString(strings.Join(strings.Fields(got), " ")) {
+			t.Errorf("%s: want %s, got\n%s", name, row.want, got)
+		}
+	}
+}
+
+func TestForksAsksForTheTransactionsOfAReorg(t *testing.T) {
+	d := newDesk(t, func(*node.Config) {})
+	other := newDesk(t, func(cfg *node.Config) { cfg.Params = d.node.Rules().Params })
+	d.want("record --text tea --wait=false", exitSuccess, "")
+	id := d.last
+	d.mine(1)
+	other.mine(2)
+	blocks, err := other.node.Ledger().ExportSource().Blocks(t.Context(), 1, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, blocks...); err != nil {
+		t.Fatal(err)
+	}
+	d.want("forks", exitSuccess, "had 1 transaction: 1 waiting in the mempool")
+	d.want("forks --json", exitSuccess, id+`.*"state": "pending"`)
 }
 
 func TestAReorgIsCreditedToWhatHasDecidedIt(t *testing.T) {

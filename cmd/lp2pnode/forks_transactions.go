@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+)
+
+// maxLostLines is how many lost transactions of a reorg a terminal gets without --wide.
+const maxLostLines = 3
+
+// fates has the words of the web UI for the states of reverted transactions.
+var fates = []struct {
+	state  client.TxState
+	words  string
+	isLost bool
+}{
+	{client.StateIncluded, "on the best chain again", false},
+	{client.StatePending, "waiting in the mempool", false},
+	{client.StateReplaced, "replaced by another transaction", true},
+	{client.StateExpired, "dropped from the mempool", true},
+	{client.StateUnknown, "no longer known", true},
+}
+
+// describeReverted says what has become of the transactions of a reorg, and adds a line for each lost one. It returns
+// nothing if the reverted blocks were empty.
+func describeReverted(out *printer, e client.Reorg) []string {
+	var counts, lost []string
+	for _, fate := range fates {
+		n := 0
+		for _, tx := range e.Transactions {
+			if tx.State != fate.state {
+				continue
+			}
+			n++
+			if fate.isLost {
+				lost = append(lost, out.shortened(tx.ID.String())+" is "+fate.words+".")
+			}
+		}
+		if n > 0 {
+			counts = append(counts, fmt.Sprint(n, " ", fate.words))
+		}
+	}
+	summary := summarizeReverted(e, counts)
+	if summary == "" {
+		return nil
+	}
+	if out.isAbridged() && len(lost) > maxLostLines {
+		lost = append(lost[:maxLostLines-1], fmt.Sprintf("--wide lists the other %d that are lost.", len(lost)-maxLostLines+1))
+	}
+	return append([]string{summary}, lost...)
+}
+
+// summarizeReverted returns the sentence around the counts of the fates. A node lists only the last blocks of a long
+// branch, and only their first transactions.
+func summarizeReverted(e client.Reorg, counts []string) string {
+	total := 0
+	for _, b := range e.Old.Blocks {
+		total += int(b.TxCount)
+	}
+	isWhole := uint64(len(e.Old.Blocks)) == e.Old.Length
+	blocks := "The reverted blocks"
+	if !isWhole {
+		blocks = fmt.Sprintf("The last %d reverted blocks", len(e.Old.Blocks))
+	}
+	switch {
+	case total == 0 && isWhole:
+		return ""
+	case total == 0:
+		return blocks + " had no transactions."
+	}
+	listed := ""
+	if len(e.Transactions) < total {
+		listed = fmt.Sprintf(". Of the first %d", len(e.Transactions))
+	}
+	return fmt.Sprintf("%s had %s%s: %s.", blocks, count(total, "transaction"), listed, strings.Join(counts, ", "))
+}
