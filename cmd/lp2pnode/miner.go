@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/minershares"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
 )
 
 // maxMinerRows leaves room on a screen of 24 lines for the rows above the table, a warning and the prompt.
@@ -33,8 +34,9 @@ func newMiner(c *cli) *cobra.Command {
 		Long: `Show what the node's own miner is doing, and each reward address's share of the latest blocks.
 Where validators take turns, the table shows who has produced the blocks.
 
-Only the node and its connected peers have names. A name can be copied, and one miner can use many
-addresses, so the table does not prove that nobody has the majority.`,
+Only the node and its connected peers have names. Any other miner is shown with the note of its last
+block in quotation marks. Names and notes can be copied, and one miner can use many addresses, so
+the table does not prove that nobody has the majority.`,
 		Example: "  lp2pnode miner\n  lp2pnode miner --blocks 1000 --json",
 	})
 	cmd.Flags().Lookup("wide").Usage = "Print all miners with their full addresses, even on a terminal."
@@ -47,8 +49,12 @@ addresses, so the table does not prove that nobody has the majority.`,
 		if err != nil {
 			return err
 		}
-		if err := s.CheckComplete(); err != nil { // The height of a node under repair is not that of its chain.
-			return err
+		if s.Incomplete != "" {
+			// A node that waits for its peers or catches up answers about the blocks that it has. One under repair refuses,
+			// and its height, which may be 0, is not that of its chain.
+			if _, err := node.Headers(ctx, s.Height, 1); err != nil {
+				return err
+			}
 		}
 		shares, err := minershares.Count(ctx, node.Headers, s.Height, *blocks)
 		if err != nil {
@@ -64,7 +70,7 @@ addresses, so the table does not prove that nobody has the majority.`,
 		}
 		return show(c, func(out *printer, r minerReport) {
 			printMining(out, s)
-			printShares(out, r.Shares, hasSchedule(s))
+			printShares(out, r.Shares, names, hasSchedule(s))
 		})(minerReport{
 			Mining: s.Mining, MiningPaused: s.MiningPaused, PausedByUser: s.PausedByUser, Miner: s.Miner, Hashrate: s.Hashrate, Shares: shares,
 		}, nil)
@@ -72,7 +78,7 @@ addresses, so the table does not prove that nobody has the majority.`,
 	return group(cmd, newMinerPause(c), newMinerResume(c))
 }
 
-func printShares(out *printer, shares minershares.Shares, turns bool) {
+func printShares(out *printer, shares minershares.Shares, names peernames.Names, turns bool) {
 	if shares.Blocks == 0 {
 		out.row("blocks", "none yet after genesis")
 		return
@@ -92,7 +98,8 @@ func printShares(out *printer, shares minershares.Shares, turns bool) {
 	out.headings(makerColumn(turns), "BLOCKS", "SHARE", "LAST BLOCK", "NAME").abridge()
 	out.table.CutsLast = true
 	row := func(label string, m minershares.Miner) {
-		out.row(label, m.Blocks, fmt.Sprintf("%.1f %%", 100*m.Share), ago(time.UnixMilli(int64(m.LastTimestamp))), cmp.Or(m.Name, "-"))
+		name := cmp.Or(m.Name, quotedNote(names, string(m.Address), m.LastData), "-")
+		out.row(label, m.Blocks, fmt.Sprintf("%.1f %%", 100*m.Share), ago(time.UnixMilli(int64(m.LastTimestamp))), name)
 	}
 	for _, m := range listed {
 		label := string(m.Address)

@@ -20,7 +20,8 @@ type Miner struct {
 	Blocks        uint64        `json:"blocks"`
 	Share         float64       `json:"share"` // from 0 to 1
 	LastHeight    uint64        `json:"last_height"`
-	LastTimestamp uint64        `json:"last_timestamp"` // Unix ms
+	LastTimestamp uint64        `json:"last_timestamp"`      // Unix ms
+	LastData      string        `json:"last_data,omitempty"` // the note of its last block
 }
 
 // Shares says who has made some consecutive blocks.
@@ -56,6 +57,7 @@ func Count(ctx context.Context, list Headers, tip, blocks uint64) (Shares, error
 			m.Blocks++
 			m.LastHeight = h.Height
 			m.LastTimestamp = h.Timestamp
+			m.LastData = h.Data
 			shares.Blocks++
 			shares.FromHeight = cmp.Or(shares.FromHeight, h.Height)
 			shares.ToHeight = h.Height

@@ -18,7 +18,7 @@ func chainOf(miners string) Headers {
 			return nil, fmt.Errorf("got a request for %d headers from %d", limit, from)
 		}
 		for height := from; height <= uint64(len(miners)) && len(page) < min(limit, 3); height++ {
-			page = append(page, &chain.Header{Height: height, Timestamp: 1000 * height, Miner: chain.Address(miners[height-1 : height])})
+			page = append(page, &chain.Header{Height: height, Timestamp: 1000 * height, Miner: chain.Address(miners[height-1 : height]), Data: fmt.Sprint("note ", height)})
 		}
 		return page, nil
 	}
@@ -53,6 +53,12 @@ func TestOnlyTheLastBlocksAfterGenesisCount(t *testing.T) {
 		if err != nil || got != row.want || s.Miners == nil {
 			t.Errorf("%s: want %q, got %q, %v", row.name, row.want, got, err)
 		}
+	}
+}
+
+func TestMinerHasTheNoteOfItsLastBlock(t *testing.T) {
+	if s, err := Count(t.Context(), chainOf("aab"), 3, 3); err != nil || s.Miners[0].LastData != "note 2" {
+		t.Errorf("want the note of block 2, got %+v, %v", s.Miners, err)
 	}
 }
 
