@@ -26,7 +26,7 @@ func TestNetworkShowsEachMinersShareAsABar(t *testing.T) {
 	n.mine(0, "", 5)
 	b.awaitText("#shares", "the last 8 blocks")
 	stranger := eval[string](b, `document.querySelector("#shares li:nth-child(2)").dataset.key`)
-	want := []string{"anna this node|62.5", "…" + stranger[len(stranger)-8:] + "|25.0", markup + "|12.5"}
+	want := []string{"anna this node|62.5", "…" + stranger[len(stranger)-8:] + " “ben”|25.0", markup + "|12.5"}
 	for _, width := range []int64{desktopWidth, phoneWidth} {
 		b.do(chromedp.EmulateViewport(width, phoneHeight))
 		b.view("#/peers") // The drawing of the nodes takes its width when the view opens.

@@ -27,6 +27,15 @@ export function joinCommand(status) {
 }
 
 /**
+ * Says that the node's address may not work outside its container, as the node does when it starts.
+ * @param {Status | null} status
+ */
+export function containerAdvice(status) {
+  if (!status?.container_address || isLoopback(status.addresses[0])) return "";
+  return "This node runs in a container. From outside the container’s network, use the address of its host with the published port instead.";
+}
+
+/**
  * Returns the picture of a QR code, which the node draws. If the node cannot, the picture removes itself.
  * @param {string} text
  */
@@ -66,6 +75,7 @@ export function howToJoin(live) {
   const [address] = status.addresses;
   const typed = wall ? address.replace(/^\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2") : address; // people have to type it
   const command = `${start} ${typed}`;
+  const advice = containerAdvice(status);
   const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
   const page = location.origin + location.pathname;
   return h("div", { class: "join" },
@@ -74,6 +84,7 @@ export function howToJoin(live) {
       h("p", {},
         isLoopback(address) ? "To join on this machine: " : "To join from another machine: ",
         h("code", {}, command)),
+      advice !== "" && h("p", {}, advice),
       toWall,
       !local && h("p", {}, "Open this page on a phone: ", h("code", {}, page)),
       local && wall && h("p", { class: "quiet" },

@@ -5,8 +5,8 @@ import { readingToken, tokenHeaders } from "./signin.js";
 import { streamByEventSource, streamByFetch, streamByWebSocket } from "./stream.js";
 
 /**
- * @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number}}
- *   Head
+ * @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number,
+ *   data?: string}} Head
  */
 
 const KEPT = 500; // headers

@@ -203,7 +203,7 @@ function nodeFacts(st, estimate) {
     Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
       "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
     fact("Mined by all", hashrate > 0 ? rough(hashrate, "H/s") : "not known yet",
-      "Hashes per second of all miners, estimated from the last 60 blocks without idle time."),
+      "Hashes per second of all miners, estimated from up to 60 of the latest blocks, without idle time."),
     fact("Node", nodeName(st.agent) || st.agent,
       `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`),
   ];

@@ -4,7 +4,7 @@ import { get } from "./api.js";
 import { briefError, droppedGossip, fold, interfaceSection, missingDetails } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, duration, isLoopback, nodeName, plural, short } from "./format.js";
-import { howToBeInvited, joinCommand } from "./join.js";
+import { containerAdvice, howToBeInvited, joinCommand } from "./join.js";
 import { ifMined, traits } from "./traits.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
 import { END, nameOf } from "./validators.js";
@@ -107,6 +107,7 @@ export async function show(app, main, _args, signal) {
     ]);
     const isOpen = !live.status?.members_only;
     const command = joinCommand(live.status);
+    const advice = containerAdvice(live.status);
     all.sort((a, b) => nodeName(a.agent).localeCompare(nodeName(b.agent), "en", { numeric: true }));
     const missing = traits.ended ? [] : discovery.missing;
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
@@ -130,6 +131,7 @@ export async function show(app, main, _args, signal) {
       interfaceSection(discovery),
       section("Addresses of this node", command && `Others can join with one of these: ${command} ADDRESS`,
         !command && howToBeInvited(live),
+        advice !== "" && h("p", {}, advice),
         live.status && live.status.addresses.length > 0
           ? addressList(live.status.addresses)
           : h("p", { class: "quiet" }, "Unknown.")));

@@ -36,11 +36,11 @@ export function shareBars(live) {
     setText(about, total === 0
       ? "Nobody has mined a block yet."
       : `Each address’s share of the last ${plural(total, "block")}. One miner can use many addresses, and copy any name.`);
-    update(list, miners.map(({ blocks, last: { miner, timestamp } }) => {
+    update(list, miners.map(({ blocks, last: { miner, timestamp, data } }) => {
       const percent = (100 * blocks / total).toFixed(1);
       const own = miner === live.status?.peer_id ? miner : live.status?.miner;
       return h("li", { "data-key": miner },
-        minerLink(miner, minerName({ miner }, names), own),
+        minerLink(miner, minerName({ miner, data }, names), own),
         h("b", {}, `${percent}\u202f%`),
         s("svg", { "aria-hidden": "true" }, s("rect", { width: `${percent}%`, height: "100%" })),
         h("span", { class: "about" }, `${plural(blocks, "block")}, the last one ${ago(timestamp)}`));

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { briefError } from "../page/discovery.js";
+import { containerAdvice } from "../page/join.js";
 import { knownNodes, minerName, nodeNames } from "../page/names.js";
 import { howFound } from "../page/peers.js";
 import { topicSummary } from "../page/topic.js";
@@ -77,4 +78,13 @@ test("an absent peer gets the error of its main address", () => {
   assert.equal(brief({ error, address: "/ip4/192.0.2.1/tcp/1" }), "refused");
   assert.equal(brief({ error }), "unreachable");
   assert.equal(brief({ error: "no such host; try again", address: "/dns4/example.org/tcp/1" }), "no such host; try again");
+});
+
+test("only the address of a container comes with advice for other machines", () => {
+  /** @param {string} ip @param {boolean} inContainer */
+  const advice = (ip, inContainer) =>
+    containerAdvice(/** @type {import("../page/api.js").Status} */ ({ addresses: [`/ip4/${ip}/tcp/9470`], container_address: inContainer }));
+  assert.match(advice("172.19.0.3", true), /published port/);
+  assert.equal(advice("172.19.0.3", false), "");
+  assert.equal(advice("127.0.0.1", true), "");
 });
