@@ -66,7 +66,8 @@ func (a *access) check(r *http.Request, who role) *problem {
 		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
 			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
 	case token.Of(r) == "":
-		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
+		return newProblem(http.StatusUnauthorized, "this request needs the API token, which commands take from LP2P_TOKEN, and which other programs "+
+			"send as `Authorization: Bearer TOKEN`; "+
 			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
 	}
 	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory%s",
@@ -78,7 +79,7 @@ func (a *access) unlessEphemeral() string {
 	if !a.isEphemeral {
 		return ""
 	}
-	return ", but this node is ephemeral: unless its program has given you a token, use a node with a data directory"
+	return ", but this node is ephemeral: use the token that it has printed at its start, if any, or else a node with a data directory"
 }
 
 // checkOrigin refuses what a web page of another origin may not do with any token.

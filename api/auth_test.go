@@ -43,7 +43,7 @@ func TestProfilesNeedTheToken(t *testing.T) {
 		addr := listen(t, Config{Debug: debug, Token: adminToken})
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/goroutine?debug=1", "/debug/pprof/cmdline"} {
 			resp, body := call(t, http.MethodGet, "http://"+addr+path, "Host: localhost")
-			wantProblem(t, resp, body, http.StatusUnauthorized, "needs the header")
+			wantProblem(t, resp, body, http.StatusUnauthorized, "commands take from LP2P_TOKEN")
 			resp, body = call(t, http.MethodGet, "http://"+addr+path, "Authorization: Bearer "+adminToken)
 			if resp.StatusCode != want {
 				t.Errorf("debug %t, %s: want %d, got %s %.80q", debug, path, want, resp.Status, body)
@@ -281,9 +281,9 @@ func TestProxyOnThisMachineNeedsTheToken(t *testing.T) {
 		"X-Forwarded-Proto: https", "X-Real-IP: 192.0.2.1", "Via: 1.1 proxy",
 	} {
 		resp, body := call(t, http.MethodPost, "http://"+addr+"/v1/receipts/verify", header)
-		wantProblem(t, resp, body, http.StatusUnauthorized, "needs the header")
+		wantProblem(t, resp, body, http.StatusUnauthorized, "commands take from LP2P_TOKEN")
 		resp, body = call(t, http.MethodGet, "http://"+addr+"/debug/pprof/cmdline", header)
-		wantProblem(t, resp, body, http.StatusUnauthorized, "needs the header")
+		wantProblem(t, resp, body, http.StatusUnauthorized, "commands take from LP2P_TOKEN")
 		if resp, body := call(t, http.MethodGet, "http://"+addr+"/v1/status", header); resp.StatusCode != http.StatusOK {
 			t.Errorf("%s: reading got %s %s", header, resp.Status, body)
 		}

@@ -109,7 +109,12 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 			"To reach them from the host, pass docker run these options before the image's name:\n\n    -p 127.0.0.1:9471:9471 -e %s=0.0.0.0:9471\n", variable("api"))
 	}
 	if o.reading() == client.ReadingToken && o.ephemeral {
-		out.printf("\nReading from the API needs a token, and there is no data directory for it. To see the chain in a browser, type:\n\n    %s=%s lp2pnode open --api %s\n", tokenVariable, n.APIToken(), o.node.APIURL)
+		const noFile = "\nReading from the API needs a token, and there is no data directory for it. "
+		if o.printsToken(out) {
+			out.printf(noFile+"To see the chain in a browser, type:\n\n    %s=%s lp2pnode open --api %s\n", tokenVariable, n.APIToken(), o.node.APIURL)
+		} else {
+			out.printf(noFile + "The node prints the token only with --log-format human and an API on loopback.\n")
+		}
 		return
 	}
 	if o.reading() == client.ReadingToken {
@@ -134,11 +139,21 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	if o.ephemeral && o.api == ephemeralAPI {
 		out.printf("\nOther commands reach this node if you add --api %s\n", o.node.APIURL)
 	}
+	if o.printsToken(out) {
+		out.printf("\nTo control this node, as with miner pause, put its token before the command:\n\n    %s=%s\n", tokenVariable, n.APIToken())
+	}
 	when := ""
 	if o.env.inContainer() {
 		when = "then "
 	}
 	out.printf("\nTo see the chain, %sopen this page in a browser: %s\n", when, o.node.APIURL)
+}
+
+// printsToken reports whether the banner has the token of an ephemeral node, which has no file for it. Logs for programs are
+// often collected where others read them, and the token of an API on loopback is of no use on another machine.
+func (o *options) printsToken(out *printer) bool {
+	isHuman := o.logFormat == "human" || o.logFormat == "auto" && out.isTerminal()
+	return o.ephemeral && isHuman && !o.publicAPI()
 }
 
 // inContainer relies on a variable that our images, Podman and systemd set.

@@ -281,6 +281,33 @@ func TestContainerSaysHowToPublishItsWebUI(t *testing.T) {
 	}
 }
 
+func TestEphemeralNodePrintsItsTokenOnlyForPeopleAndLoopback(t *testing.T) {
+	n := nodetest.Open(t, nodetest.Config())
+	for _, row := range []struct {
+		isEphemeral bool
+		format, api string
+		width       int // 0 is no terminal
+		want        bool
+	}{
+		{true, "auto", ephemeralAPI, 80, true},
+		{true, "human", defaultAPI, 0, true},
+		{true, "auto", ephemeralAPI, 0, false},
+		{true, "json", ephemeralAPI, 80, false},
+		{true, "text", ephemeralAPI, 80, false},
+		{true, "human", "0.0.0.0:9471", 80, false},
+		{false, "human", defaultAPI, 80, false},
+	} {
+		for _, auth := range []api.Auth{api.AuthOpen, api.AuthToken} {
+			o := &options{ephemeral: row.isEphemeral, logFormat: row.format, api: row.api, node: node.Config{APIURL: "http://" + defaultAPI}}
+			o.access.auth = auth
+			banner := printedAt(row.width, func(out *printer) { o.printAccess(out, n) })
+			if strings.Contains(banner, n.APIToken()) != row.want || strings.Contains(banner, tokenVariable+"=") != row.want {
+				t.Errorf("%+v with %s: got\n%s", row, auth, banner)
+			}
+		}
+	}
+}
+
 func TestContainerOffersNoLinkToItsOwnLoopback(t *testing.T) {
 	n := nodetest.Open(t, nodetest.Config())
 	for env, want := range map[string]string{"container=docker": "port 9471 of this container", "container=": "http://127.0.0.1:9471"} {
