@@ -30,7 +30,7 @@ const (
 
 // newKey returns the commands for the user's keys. They need no node.
 func newKey(c *cli) *cobra.Command {
-	k := &keyring{cli: c}
+	k := &keyring{cli: c, isKeyAnArgument: true}
 	return group(&cobra.Command{
 		Use:   "key",
 		Short: "Create, list, export and import the keys that sign your transactions.",
@@ -279,6 +279,8 @@ type keyring struct {
 	*cli
 	passphraseFile string // --passphrase-file
 	noPassphrase   bool   // --no-passphrase
+
+	isKeyAnArgument bool // the command has no --key
 
 	named []string // the files of the node's keys that choose has mentioned
 }

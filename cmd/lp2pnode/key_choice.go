@@ -215,6 +215,8 @@ func (k *keyring) chooseIn(store *keys.Store, id string) (keys.Entry, error) {
 		return keys.Entry{}, problems(wrong)
 	case len(names) == 0:
 		return keys.Entry{}, k.noKey("")
+	case k.isKeyAnArgument:
+		return keys.Entry{}, usagef("%w after the command: %s", errSeveralKeys, strings.Join(names, ", "))
 	}
 	return keys.Entry{}, usagef("%w: %s (to sign, pass --key NAME)", errSeveralKeys, strings.Join(names, ", "))
 }

@@ -49,7 +49,7 @@ var readingCommands = []string{
 	"backup {new}", "backup {new} --quick", "chain verify", "chain export {new}", "chain explain {id}",
 	"checkpoint publish {new} --origin example.org/log --once",
 	"find {file}", "history contract", "records", "records --from north", "receipt {id}", "tx {id}",
-	"block latest", "block 2", "blocks", "forks", "miner", "pool", "account {address}",
+	"block latest", "block 2", "blocks", "forks", "miner", "pool", "account {address}", "account {address} --history",
 	"writer list", "writer list north", "organisation list", "validator list",
 	"verify {receipt} --file {file}", "records --from {address} --gapless --receipts {new}", "records --follow",
 }

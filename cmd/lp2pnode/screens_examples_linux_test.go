@@ -121,6 +121,7 @@ var minedExamples = []screenExample{
 	{line: "pool", mode: query, shows: "4 transactions"},
 	{line: "tx $PAYMENT", mode: query, shows: "pending"},
 	{line: "account", mode: query, shows: "balance"},
+	{line: "account --history", mode: query, shows: "sent .* pending"},
 
 	{line: "ban add $STRANGER --reason $TEXT"},
 	{line: "ban list", mode: query, shows: "实验"},
@@ -142,6 +143,7 @@ var minedExamples = []screenExample{
 	{line: "tx $RECORD", mode: query, shows: "年度报告"},
 	{line: "tx $PAYMENT", mode: query, shows: `^block (?P<HEIGHT>\d+)`},
 	{line: "block $HEIGHT", mode: query, shows: "实验"},
+	{line: "account savings --history", mode: query, shows: `received \S+ 5 `},
 	{line: "chain explain $RECORD", mode: query, shows: "nonce"},
 	{line: "records", mode: query, shows: "年度报告.*发票", isTall: "two of its records have long texts, which are wrapped"},
 	{line: "records --csv records.csv"},
@@ -191,6 +193,7 @@ var ledgerExamples = []screenExample{
 	{line: "blocks", mode: query, shows: "北京"},
 	{line: "watch --from-height 1", mode: untilShown, status: exitInterrupted, shows: "east"},
 	{line: "account", mode: query, shows: "north"},
+	{line: "account --history", mode: query, shows: "final"},
 	{line: "peers", mode: query, shows: "上海"},
 	{line: "pool", mode: query},
 	{line: "doctor", mode: query, awaits: "none of 2 is missing", shows: "union"},

@@ -169,6 +169,9 @@ func (n *process) look(account string) {
 		}
 	}
 	n.ask("account", account)
+	if n.facts["flag account --history"] {
+		n.ask("account", account, "--history --limit 20")
+	}
 	n.ask("chain explain", n.ask("block", "1")["$.hash"])
 	n.listMetrics(false)
 	// The exit status depends on the machine.

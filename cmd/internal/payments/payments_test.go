@@ -1,0 +1,143 @@
+package payments
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// answers is a node whose answers need not fit each other, as when blocks arrive between the requests.
+type answers struct {
+	pool    client.Pool
+	history []client.HistoryEntry
+	status  client.Status
+	failing string // the method that fails
+	pages   int    // of the history that were asked for
+}
+
+var errAway = errors.New("the node is away")
+
+func (a *answers) result(method string) error {
+	if method == a.failing {
+		return errAway
+	}
+	return nil
+}
+
+func (a *answers) Pool(context.Context, int, int) (*client.Pool, error) {
+	return &a.pool, a.result("Pool")
+}
+
+func (a *answers) Status(context.Context) (*client.Status, error) {
+	return &a.status, a.result("Status")
+}
+
+func (a *answers) History(_ context.Context, _ chain.Address, before string, limit int) (*client.History, error) {
+	a.pages++
+	from, _ := strconv.Atoi(before) // The first page has none.
+	page := &client.History{Entries: a.history[from:min(from+limit, len(a.history))]}
+	if len(page.Entries) == limit {
+		page.Next = strconv.Itoa(from + limit)
+	}
+	return page, a.result("History")
+}
+
+// pay returns a transaction whose id is its amount.
+func pay(from, to chain.Address, amount byte) (chain.Hash, client.Transaction) {
+	return chain.Hash{amount}, client.Transaction{Transaction: &chain.Transaction{From: from, To: to, Amount: uint64(amount), Fee: 1}}
+}
+
+func (a *answers) pending(second int64, from, to chain.Address, amount byte) {
+	id, tx := pay(from, to, amount)
+	a.pool.Transactions = append(a.pool.Transactions, client.PoolEntry{ID: id, Transaction: tx, Seen: time.Unix(second, 0)})
+	a.pool.Count++
+}
+
+func (a *answers) included(height uint64, from, to chain.Address, amount byte) {
+	id, tx := pay(from, to, amount)
+	a.history = append(a.history, client.HistoryEntry{Location: client.Location{Height: height}, ID: id, Transaction: tx})
+}
+
+func (a *answers) mined(latest, earliest uint64) {
+	for height := latest; height >= earliest; height-- {
+		a.history = append(a.history, client.HistoryEntry{Location: client.Location{Height: height}, Kind: client.HistoryMined, Reward: 50})
+	}
+}
+
+func (a *answers) require(t *testing.T, limit int, hasMore bool, want ...string) {
+	t.Helper()
+	h, err := List(t.Context(), a, "anna", limit)
+	var got []string
+	for _, e := range h.Entries {
+		line := fmt.Sprintf("%s %s %d+%d, %d blocks, %d deep", e.Kind, e.Counterparty, e.Amount, e.Fee, e.Blocks, e.Confirmations)
+		for word, applies := range map[string]bool{" pending": e.IsPending && !e.IsStranded, " stranded": e.IsStranded, " final": e.IsFinal} {
+			if applies {
+				line += word
+			}
+		}
+		got = append(got, line)
+	}
+	if err != nil || h.HasMore != hasMore || h.Entries == nil || !slices.Equal(got, want) {
+		t.Errorf("limit %d: want %q and more %t, got %q and %t, %v", limit, want, hasMore, got, h.HasMore, err)
+	}
+}
+
+func TestPendingPaymentsComeFirstAndEachAppearsOnce(t *testing.T) {
+	a := &answers{status: client.Status{Height: 9, Final: &chain.Cursor{Height: 7}}}
+	a.require(t, 1, false)
+	a.pending(30, "ben", "anna", 6)
+	a.pending(10, "anna", "ben", 3) // It is mined before the next request.
+	a.pending(20, "anna", "ben", 4)
+	a.pending(20, "anna", "cleo", 5)
+	a.pool.Transactions[3].Waiting = true
+	a.pending(40, "ben", "cleo", 7)
+	a.included(9, "anna", "ben", 3)
+	a.included(8, "anna", "anna", 2)
+	a.included(7, "cleo", "anna", 1)
+	all := []string{
+		"received ben 6+1, 0 blocks, 0 deep pending",
+		"sent cleo 5+1, 0 blocks, 0 deep stranded",
+		"sent ben 4+1, 0 blocks, 0 deep pending",
+		"sent ben 3+1, 0 blocks, 1 deep",
+		"sent anna 2+1, 0 blocks, 2 deep",
+		"received cleo 1+1, 0 blocks, 3 deep final",
+	}
+	for limit := 1; limit <= len(all)+1; limit++ {
+		a.require(t, limit, limit < len(all), all[:min(limit, len(all))]...)
+	}
+}
+
+func TestRewardsDoNotDisplacePayments(t *testing.T) {
+	a := &answers{status: client.Status{Height: 50_000}}
+	a.mined(50_000, 49_751)
+	a.included(49_750, "anna", "ben", 1)
+	a.mined(49_749, 1)
+	a.require(t, 3, true, "mined  12500+0, 250 blocks, 1 deep", "sent ben 1+1, 0 blocks, 251 deep", "mined  50000+0, 1000 blocks, 252 deep")
+	if a.pages != 13 {
+		t.Errorf("want only the 13 pages with those entries, got %d", a.pages)
+	}
+}
+
+func TestUnlistedPartOfTheMempoolIsCounted(t *testing.T) {
+	a := &answers{}
+	a.pending(1, "ben", "cleo", 1)
+	a.pool.Count = 5
+	if h, err := List(t.Context(), a, "anna", 1); err != nil || h.Unsearched != 4 {
+		t.Errorf("want 4 unsearched transactions, got %+v, %v", h, err)
+	}
+}
+
+func TestFailedRequestGivesNoPartialList(t *testing.T) {
+	for _, method := range []string{"Pool", "History", "Status"} {
+		if _, err := List(t.Context(), &answers{failing: method}, "anna", 1); !errors.Is(err, errAway) {
+			t.Errorf("%s: got %v", method, err)
+		}
+	}
+}

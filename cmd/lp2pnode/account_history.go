@@ -1,0 +1,67 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
+)
+
+// defaultHistoryRows leaves room on a screen of 24 lines for the rows above the table, a note and the prompt.
+const defaultHistoryRows = 14
+
+// accountHistory is the result of lp2pnode account --history.
+type accountHistory struct {
+	*client.Account
+	payments.History
+}
+
+func showAccountHistory(ctx context.Context, c *cli, node *client.Client, address chain.Address, limit int) error {
+	history, err := payments.List(ctx, node, address, limit)
+	if err != nil {
+		return err
+	}
+	account, err := node.Account(ctx, address)
+	return show(c, printAccountHistory)(accountHistory{account, history}, err)
+}
+
+func printAccountHistory(out *printer, h accountHistory) {
+	out.row("address", h.Address)
+	out.row("balance", h.Balance)
+	out.printf("\n")
+	if len(h.Entries) == 0 {
+		out.printf("The node knows of no payment from or to this account.\n")
+	} else {
+		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION").abridge("WHEN")
+	}
+	for _, e := range h.Entries {
+		when := ago(time.UnixMilli(int64(e.Timestamp)))
+		if e.Kind == client.HistoryMined {
+			out.row(when, e.Kind, count(e.Blocks, "block"), e.Amount, "-", confirmationsOf(e), "-")
+		} else {
+			out.row(when, e.Kind, cmp.Or(e.Counterparty, "(a record)"), e.Amount, e.Fee, confirmationsOf(e), e.ID)
+		}
+	}
+	if h.HasMore {
+		out.printf("\nThere are older entries, which a higher --limit shows.\n")
+	}
+	if h.Unsearched > 0 {
+		out.printf("\nThe node has not listed %s, so some may be missing here.\n", count(h.Unsearched, "pending transaction"))
+	}
+}
+
+func confirmationsOf(e payments.Entry) string {
+	switch {
+	case e.IsStranded:
+		return "stranded"
+	case e.IsPending:
+		return "pending"
+	case e.IsFinal:
+		return "final"
+	}
+	return fmt.Sprint(e.Confirmations)
+}

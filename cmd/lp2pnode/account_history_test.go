@@ -1,0 +1,55 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/rivo/uniseg"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+func TestAccountListsPaymentsForBothSides(t *testing.T) {
+	buyer := keys.Generate()
+	d := newDesk(t, func(cfg *node.Config) { cfg.Params.Allocations = map[chain.Address]uint64{buyer.Address(): 1000} })
+	addKey(t, strings.TrimPrefix(d.env[1], "LP2P_DATA_DIR="), "buyer", buyer)
+	d.want("account --history", exitSuccess, "knows of no payment from or to this account.\n")
+	d.want("send default 71 --key buyer --fee 2", exitSuccess, "")
+	first := d.last
+	d.mine(3)
+	d.want("send default 42 --key buyer --fee 1", exitSuccess, "")
+
+	d.want("account --history", exitSuccess, "balance +71\n.* received +"+string(buyer.Address())+" +42 +1 +pending .* received +\\S+ +71 +2 +3 +"+first+"\n")
+	d.want("account buyer --history --limit 1", exitSuccess, " sent +12D3KooW\\w+ +42 +1 +pending +\\w+\n\nThere are older entries")
+	d.want("account buyer --history --json", exitSuccess, `"balance": 927,.*"history": .*"pending": true.*"confirmations": 3.*"more": false`)
+	d.want("account --limit 3", exitUsage, "--limit needs --history")
+	d.want("account --history --limit 0", exitUsage, "want at least 1")
+
+	d.env[1] = "LP2P_DATA_DIR=" + t.TempDir()
+	d.want("account --history", exitSuccess, d.node.ID()+".* mined +3 blocks +152 +- +1 +-\n")
+	d.want("key new alice --no-passphrase", exitSuccess, "")
+	d.want("key new bob --no-passphrase", exitSuccess, "")
+	d.want("account", exitUsage, "name one of your keys after the command: alice, bob\n$")
+}
+
+func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
+	h := accountHistory{Account: &client.Account{Address: someAddress}, History: payments.History{HasMore: true, Unsearched: 7}}
+	for range defaultHistoryRows {
+		h.Entries = append(h.Entries, payments.Entry{
+			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true,
+		})
+	}
+	got := printedAt(80, func(out *printer) { printAccountHistory(out, h) })
+	for line := range strings.Lines(got) {
+		if uniseg.StringWidth(line) > 80 {
+			t.Errorf("the line %q is too wide", line)
+		}
+	}
+	if strings.Count(got, "\n") > 23 || strings.Count(got, "stranded") != defaultHistoryRows || !strings.Contains(got, "may be missing") {
+		t.Errorf("want one screen with all rows and a note on the mempool, got\n%s", got)
+	}
+}
