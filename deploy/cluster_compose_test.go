@@ -1,12 +1,16 @@
 package deploy_test
 
 import (
+	"encoding/json"
 	"net"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
@@ -26,6 +30,33 @@ func buildCompose(t *testing.T) []string {
 		}
 	}
 	return []string{filepath.Join(dir, "docker-compose")}
+}
+
+func checkPlainUp(t *testing.T, c *cluster) {
+	c.must(t, "up", "--build", "-d")
+	const label = "com.docker.compose."
+	services := strings.Fields(c.docker(t, "ps", "-a", "--filter=label="+label+"project="+c.project, "--format", `{{.Label "`+label+`service"}}`))
+	slices.Sort(services)
+	if want := append(slices.Clone(miners), "setup", "setup-miners"); !slices.Equal(services, want) {
+		t.Errorf("want the containers %v, got %v", want, services)
+	}
+}
+
+// checkExec runs the commands that docs/first-network.md passes to the containers.
+func checkExec(t *testing.T, c *cluster) {
+	first := c.containers(t, "miner1")[0]
+	testenv.Await(t, "a reward for miner1", func() bool {
+		var account client.Account
+		out, err := c.exec("docker", "exec", first, "/lp2pnode", "account", "--json")
+		return err == nil && json.Unmarshal([]byte(out), &account) == nil && account.Balance > 0
+	})
+	var printed string
+	for _, line := range findAll(t, "../docs/first-network.md", `(?m)^    docker-compose exec (.*)$`) {
+		printed += c.must(t, append([]string{"exec", "-T"}, strings.Fields(line)...)...)
+	}
+	if !regexp.MustCompile(`(?s)SHARE.*is paused.*pause has ended.* received +\S+ +5 `).MatchString(printed) {
+		t.Errorf("want the shares, a pause and a payment, got\n%s", printed)
+	}
 }
 
 // checkGatewayAndRemoval follows docs/gateway.md, and then removes the cluster as docs/first-network.md says.

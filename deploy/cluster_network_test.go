@@ -159,9 +159,9 @@ func checkWithoutMulticast(t *testing.T, c *cluster) {
 func (c *cluster) formAnew(t *testing.T, environment map[string]string) {
 	t.Helper()
 	tier.Need(t, tier.Long)
-	c.must(t, "down", "-v")
+	c.must(t, withValidators, "down", "-v")
 	c.configure(t, environment)
-	c.must(t, "up", "-d")
+	c.must(t, withValidators, "up", "-d")
 	c.await(t, "a final block on four connected validators", c.containers(t), func(all []*client.Status) bool {
 		return allFinal(all, 1) && !slices.ContainsFunc(all, func(s *client.Status) bool { return s.Peers != 3 })
 	})

@@ -28,6 +28,9 @@ import (
 // user is the user id of the image. It is not in use on any machine.
 const user = "65532"
 
+// withValidators makes a command of Compose concern both networks.
+const withValidators = "--profile=validators"
+
 // TestDockerfilesShipSameImage checks that the Dockerfiles differ only in where the binary
 // comes from.
 func TestDockerfilesShipSameImage(t *testing.T) {
@@ -146,14 +149,15 @@ func checkCluster(t *testing.T, c *cluster) {
 			t.Error(err)
 		}
 	}
-	c.must(t, "build", "setup") // all services have the same image
 	for _, step := range []struct {
 		claim string
 		check func(*testing.T, *cluster)
 	}{
+		{"a plain up builds the image, and starts only the miners", checkPlainUp},
 		{"the image has only the program, and does not run as root", checkImage},
-		{"four validators make blocks final", checkFinal},
 		{"a block of one miner reaches the other two over TCP", checkMiners},
+		{"the manual's commands query, pause and pay", checkExec},
+		{"four validators make blocks final", checkFinal},
 		{"a visitor joins both networks by their published ports", checkVisitors},
 		{"the web UI of the first miner is published on loopback only", checkMinerPort},
 		{"the API of the first node is published on loopback only", checkPorts},
@@ -220,7 +224,7 @@ func filesIn(t *testing.T, path string) []string {
 
 func checkFinal(t *testing.T, c *cluster) {
 	begin := time.Now()
-	c.must(t, "up", "-d")
+	c.must(t, withValidators, "up", "-d")
 	ids := c.containers(t)
 	all, _ := c.await(t, "final blocks on healthy nodes", ids, func(all []*client.Status) bool {
 		return allFinal(all, 1) && c.healthy(t, ids)
@@ -307,13 +311,13 @@ func checkVolumes(t *testing.T, c *cluster) {
 		heights[s.PeerID] = s.Height
 	}
 	begin := time.Now()
-	c.must(t, "stop")
+	c.must(t, withValidators, "stop")
 	took := time.Since(begin)
 	if codes := c.docker(t, append([]string{"inspect", "-f", "{{.State.ExitCode}}"}, ids...)...); strings.Trim(codes, "0\n") != "" {
 		t.Errorf("want exit codes 0, got %q", codes)
 	}
-	c.must(t, "down")
-	c.must(t, "up", "-d")
+	c.must(t, withValidators, "down")
+	c.must(t, withValidators, "up", "-d")
 	all, again := c.await(t, "a new final block", c.containers(t), func(all []*client.Status) bool {
 		return allFinal(all, before[0].Height+1)
 	})
@@ -331,7 +335,7 @@ func checkScale(t *testing.T, c *cluster) {
 		scale, count = "node=10", 10
 	}
 	begin := time.Now()
-	c.must(t, "up", "-d", "--scale", scale)
+	c.must(t, withValidators, "up", "-d", "--scale", scale)
 	added := c.containers(t, "node")
 	if len(added) != count {
 		t.Fatalf("want %d containers of node, got %d", count, len(added))
@@ -400,7 +404,7 @@ func newCluster(t *testing.T, compose func(*testing.T) []string) *cluster {
 		}
 	}
 	c.env = append(c.env, "DOCKER_BUILDKIT=0", "LP2P_DOCKERFILE=deploy/Dockerfile.binary", "LP2P_IMAGE="+c.image,
-		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort, "LP2P_MINER_P2P_PORT="+portOrFree("9480"))
+		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort, "LP2P_MINER_P2P_PORT="+portOrFree("9480"), "LP2P_MINER_API_PORT="+portOrFree("9481"))
 	c.configure(t, nil)
 	t.Cleanup(c.remove)
 	return c
@@ -422,7 +426,7 @@ func lastLine(out []byte) string {
 // remove removes containers, volumes and the image.
 func (c *cluster) remove() {
 	if c.t.Failed() {
-		out, _ := c.try("logs", "--no-color", "--tail", "60")
+		out, _ := c.try(withValidators, "logs", "--no-color", "--tail", "60")
 		c.t.Logf("end of the containers' logs:\n%s", out)
 	}
 	if out, err := c.try("--profile", "*", "down", "-v", "--remove-orphans", "--timeout", "10"); err != nil {

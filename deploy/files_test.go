@@ -28,6 +28,13 @@ func TestOneServiceBuildsTheImage(t *testing.T) {
 	}
 }
 
+func TestMinersLeaveTheDefaultPortsToTheUsersNode(t *testing.T) {
+	ports := findAll(t, "../docker-compose.yml", `\$\{LP2P_MINER_\w+_PORT:-(\d*)\}`)
+	if want := []string{"9480", "9480", "9481"}; !slices.Equal(ports, want) {
+		t.Errorf("want the ports %v, got %v", want, ports)
+	}
+}
+
 func TestStoppedValidatorsStayTargetsOfPrometheus(t *testing.T) {
 	validators := findAll(t, "../docker-compose.yml", `--validator=/data/(\w+)`)
 	if static := findAll(t, "monitoring/prometheus.yml", `"(\w+):9471"`); len(static) == 0 || !slices.Equal(static, validators) {
