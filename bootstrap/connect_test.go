@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -118,6 +119,30 @@ func TestConnectAcceptsAnAddressOfAConnectedPeerOnlyIfItAnswers(t *testing.T) {
 		if slices.ContainsFunc(addrs, isGiven) != row.isRemembered {
 			t.Errorf("%s: want remembered %t, got %v", row.address, row.isRemembered, addrs)
 		}
+	}
+}
+
+// pausingNetwork has found every peer on another chain, until it is told to forget that.
+type pausingNetwork struct {
+	testNetwork
+	isResumed *atomic.Bool
+}
+
+func (n pausingNetwork) Banned(peer.ID) bool   { return !n.isResumed.Load() }
+func (n pausingNetwork) ResumeDialing(peer.ID) { n.isResumed.Store(true) }
+
+func TestConnectGivesAPeerOfAnotherChainASecondChanceOnceItHasLeft(t *testing.T) {
+	t.Parallel()
+	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
+	network := pausingNetwork{testNetwork{host: a}, new(atomic.Bool)}
+	r := start(t, a, Config{Network: network})
+	e := entries(t, entryWithID(t, b))[0]
+	if _, err := r.Connector.Connect(t.Context(), e); err != nil {
+		t.Fatalf("want a connection in spite of the pause, got %v", err)
+	}
+	network.isResumed.Store(false)
+	if _, err := r.Connector.Connect(t.Context(), e); err == nil || !strings.Contains(err.Error(), "another chain") {
+		t.Errorf("want the finding about the present connection, got %v", err)
 	}
 }
 
