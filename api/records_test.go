@@ -70,5 +70,4 @@ func TestLookupNamesWhatIsWrong(t *testing.T) {
 		resp, body := call(t, http.MethodGet, base+"/v1/records?"+query)
 		wantProblem(t, resp, body, http.StatusUnprocessableEntity, words)
 	}
-
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // PreferChain makes a client of several nodes use only those of the chain with a genesis hash, instead of
@@ -91,7 +92,7 @@ func (c *Client) guardResult(ctx context.Context, result error) error {
 		c.reportRefused(ctx)
 		return result
 	}
-	if unnamed := recoveries.Refused(ctx, recoveries.Unnamed(c.adoptedRecoveries().Hashes(), c.TrustedRecoveries())); unnamed != nil {
+	if unnamed := guard.Refused(ctx, recoveries.Unnamed(c.adoptedRecoveries().Hashes(), c.TrustedRecoveries())); unnamed != nil {
 		return c.inUse().refusalFor(unnamed)
 	}
 	return result
@@ -106,7 +107,7 @@ func (c *Client) reportRefused(ctx context.Context) {
 	}
 	for _, node := range nodes {
 		if unnamed := node.refused.Load(); unnamed != nil {
-			recoveries.Refused(ctx, *unnamed)
+			guard.Refused(ctx, *unnamed)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // RenewReceipt returns a receipt of the same transaction that is valid at the node. That is held itself,
@@ -67,6 +67,6 @@ func (c *Client) unlessDamaged(ctx context.Context, held, current *chain.Receipt
 
 // RenewReceipt is [Client.RenewReceipt] at the Sender's node, which it tries for SenderConfig.RetryFor.
 func (s *Sender) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
-	ctx = recoveries.OnlyTrusted(ctx)
+	ctx = guard.OnlyTrusted(ctx)
 	return s.client.RenewReceipt(WaitWhileBehind(KeepTrying(ctx, s.cfg.RetryFor, nil), s.cfg.RetryFor), held)
 }

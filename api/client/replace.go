@@ -9,7 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // pendingOf returns an account's transactions among the first 1,000 of the pool, by nonce.
@@ -36,7 +36,7 @@ func compareNonces(a, b *chain.Transaction) int { return cmp.Compare(a.Nonce, b.
 // The zero id means all of the key's transactions with a lower fee, among the first 1,000 of the
 // pool. If the node does not accept a replacement, Replace returns only an error.
 func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, fee uint64) ([]Sent, error) {
-	ctx = KeepTrying(recoveries.OnlyTrusted(ctx), s.cfg.RetryFor, nil)
+	ctx = KeepTrying(guard.OnlyTrusted(ctx), s.cfg.RetryFor, nil)
 	rules, err := s.fetchRules(ctx)
 	if err != nil {
 		return nil, err

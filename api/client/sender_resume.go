@@ -8,7 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // Resume continues a transaction whose outcome is not known, and waits like Send. It takes the transaction from
@@ -20,7 +20,7 @@ import (
 //
 // The zero id means all records in SenderConfig.Dir, but no payment. If Resume cannot begin, it returns only an error.
 func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([]Sent, error) {
-	ctx = KeepTrying(recoveries.OnlyTrusted(ctx), s.cfg.RetryFor, nil)
+	ctx = KeepTrying(guard.OnlyTrusted(ctx), s.cfg.RetryFor, nil)
 	rules, err := s.fetchRules(ctx)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -65,7 +66,7 @@ data directory.`,
 		aside := trial.NextAside(vfs.Default, dir)
 		had := datadir.SnapshotFiles(dir)
 		formerName := savedName(dir).text
-		ctx, guard := recoveries.Only(ctx)
+		ctx, refused := guard.Only(ctx)
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
 		if err == nil {
@@ -79,7 +80,7 @@ data directory.`,
 		}
 		needsBootstrap := !knowsAddresses(dir) && ending.ReadMarker(dir) == nil
 		result := fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick, "needs_bootstrap": needsBootstrap}
-		adopted := guard.Unnamed()
+		adopted := refused.Unnamed()
 		if adopted != nil {
 			result["recoveries"] = adopted
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // pageBlocks is how many blocks the page of verify --html knows.
@@ -53,7 +54,7 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	if node == nil {
 		return nil, err
 	}
-	ctx, _ = recoveries.Only(ctx, v.recoveries...)
+	ctx, _ = guard.Only(ctx, v.recoveries...)
 	status, err := node.Status(ctx)
 	isAbsent := err != nil && ctx.Err() == nil && !errors.Is(err, recoveries.ErrOther)
 	if isAbsent && !v.options.given("api") && !v.options.given("data-dir") {

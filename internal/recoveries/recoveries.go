@@ -1,5 +1,5 @@
-// Package recoveries keeps writers and verdicts from a recovery that the user has not named, and has the words for
-// it. Nobody signs a recovery, so one operator can make it alone, and no proof can tell it from an agreed one.
+// Package recoveries finds the recoveries that a user has not named, and has the words for
+// them. Nobody signs a recovery, so one operator can make it alone, and no proof can tell it from an agreed one.
 package recoveries
 
 import (

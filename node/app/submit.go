@@ -10,7 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // maxSenders is how many keys keep their Sender. Two Senders of one key only compete for nonces.
@@ -54,7 +54,7 @@ func (a *App) submit(ctx context.Context, key ed25519.PrivateKey, data string) (
 	sending, cancel := a.untilStopped(ctx)
 	defer cancel()
 	sender := a.sender(key)
-	sending = recoveries.AcceptAll(sending) // The application's state follows the chain of its node, whichever that is.
+	sending = guard.AcceptAll(sending) // The application's state follows the chain of its node, whichever that is.
 	sent, err := sender.Send(sending, client.SendOptions{}, chain.Transaction{Data: a.prefix + data})
 	if sent[0].Transaction == nil {
 		return Outcome{}, explainFee(sender.Address(), err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 	"github.com/lp2pnode/lp2pnode/internal/stake"
 )
 
@@ -27,7 +27,7 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	if s == nil {
 		return nil, errNilSender()
 	}
-	ctx = recoveries.OnlyTrusted(ctx)
+	ctx = guard.OnlyTrusted(ctx)
 	rules, err := s.Rules(ctx)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // VerifyOptions say what to compare with a receipt, and which node to ask.
@@ -70,7 +70,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 		return nil, err
 	}
 	o.Recoveries = slices.Concat(o.Recoveries, o.Client.TrustedRecoveries())
-	ctx, guard := recoveries.Only(ctx, o.Recoveries...)
+	ctx, refused := guard.Only(ctx, o.Recoveries...)
 	o.preferChain(o.Genesis) // for a time-stamp that carries no receipt
 	file, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
@@ -89,7 +89,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 			}
 			readCheckpoints(ctx, r, &known)
 		}
-		known.Adopted = slices.Concat(known.Adopted, guard.Unnamed())
+		known.Adopted = slices.Concat(known.Adopted, refused.Unnamed())
 		return record.Verify(receipt, known), ctx.Err()
 	}
 	switch file.Kind {

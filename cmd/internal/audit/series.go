@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit/pairing"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // SeriesOptions say what to demand of a series of logs.
@@ -121,7 +121,7 @@ type series struct {
 // it includes the running log. An error means that there is no verdict.
 func Series(ctx context.Context, receiptFile string, o SeriesOptions) (*SeriesVerdict, error) {
 	const tries = 3
-	ctx, guard := recoveries.Only(ctx, o.Recoveries...)
+	ctx, refused := guard.Only(ctx, o.Recoveries...)
 	for try := 1; ; try++ {
 		s := &series{SeriesOptions: o, seed: maphash.MakeSeed()}
 		s.links = links{starts: map[loglink.Start]*start{}, ends: map[chain.Hash]*link{}, previous: map[chain.Hash]bool{}}
@@ -133,9 +133,9 @@ func Series(ctx context.Context, receiptFile string, o SeriesOptions) (*SeriesVe
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		} else if len(s.findings) == 0 || try == tries || !s.wasRotated() {
-			s.addUnnamedRecoveries(guard.Unnamed())
+			s.addUnnamedRecoveries(refused.Unnamed())
 			v := s.verdict()
-			v.explainRecoveries(guard.Unnamed())
+			v.explainRecoveries(refused.Unnamed())
 			return v, nil
 		}
 	}

@@ -29,7 +29,7 @@ func Reopen(ctx context.Context, l *ledger.Ledger, p Producer, validators chain.
 		return nil, err
 	}
 	if due.Height < final.Height {
-		return nil, fmt.Errorf("the last block, block %d, is ahead of this clock, which shows %s: correct the clock, or first make and adopt a recovery with --clock", final.Height, TimeText(p.Now()))
+		return nil, fmt.Errorf("the last block, block %d, is ahead of this clock, which shows %s: correct the clock, or first replace the blocks from the future by a recovery of their own", final.Height, TimeText(p.Now()))
 	}
 	b, err := branchAt(l, final.Height)
 	if err != nil {

@@ -1,4 +1,6 @@
-package recoveries
+// Package guard names the recoveries that count for the calls of one task, such as a verdict or a payment. It does so in a
+// context, because the same client may also serve reads that accept any recovery.
+package guard
 
 import (
 	"context"
@@ -6,11 +8,10 @@ import (
 	"sync"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
-// Guard names the recoveries that count for the calls of one task, such as a verdict or a payment, and collects the others
-// that these calls meet. It travels in a context, because the same client may also serve reads that accept any recovery.
-// It is safe for concurrent use.
+// Guard has the named recoveries of a task, and collects the others that its calls meet. It is safe for concurrent use.
 type Guard struct {
 	named      []chain.Hash
 	acceptsAll bool
@@ -53,10 +54,10 @@ func Refused(ctx context.Context, hashes []chain.Hash) []chain.Hash {
 	if g == nil || g.acceptsAll {
 		return nil
 	}
-	refused := Unnamed(hashes, g.named)
+	refused := recoveries.Unnamed(hashes, g.named)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.unnamed = append(g.unnamed, Unnamed(refused, g.unnamed)...)
+	g.unnamed = append(g.unnamed, recoveries.Unnamed(refused, g.unnamed)...)
 	return refused
 }
 
