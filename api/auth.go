@@ -61,7 +61,8 @@ func (a *access) check(r *http.Request, who role) *problem {
 	case a.private && who == stranger:
 		return refuseStranger(r)
 	case a.token == "":
-		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")
+		return newProblem(http.StatusUnauthorized, "this request needs a token, but the program that embeds this node has given its API none; "+
+			"that program has to set api.Config.Token, for example to Node.APIToken()")
 	case who == reader:
 		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
 			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())

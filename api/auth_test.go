@@ -259,7 +259,7 @@ func TestRemoteWritesNeedTheToken(t *testing.T) {
 			}
 			words := "api.token of the node's data directory"
 			if row.token == "" {
-				words = "this node has none"
+				words = "has to set api.Config.Token"
 			}
 			wantProblem(t, w.Result(), w.Body.Bytes(), row.want, words)
 			if challenge := w.Header().Get("WWW-Authenticate"); challenge != `Bearer realm="lp2pnode"` {

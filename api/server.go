@@ -86,6 +86,7 @@ type Config struct {
 	// Extend adds further paths, which have the same limits and permissions. nil adds none.
 	Extend func(*http.ServeMux)
 	// Token allows writing from other machines, fetching templates, submitting blocks, and /v1/admin. Without one, none of these is possible.
+	// Set it to the node's APIToken, which commands read from the data directory.
 	Token string
 	// Auth says whether reading needs a token: Token, that of the data directory, or a reading token.
 	Auth Auth
