@@ -48,6 +48,14 @@ type Step struct {
 	Block  *Block
 }
 
+// Cursor returns the position after the step, which is that of the block's parent if the block was reverted.
+func (s Step) Cursor() Cursor {
+	if s.Revert {
+		return Cursor{s.Block.Height - 1, s.Block.PrevHash}
+	}
+	return s.Block.Cursor()
+}
+
 // maxWorkDigits limits the decimal text of a Work (protocol §8).
 const maxWorkDigits = 40
 

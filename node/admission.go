@@ -33,7 +33,8 @@ type Admission struct {
 
 	isNewlyFounded bool // there was a founding, and no block was final when the node was opened
 
-	sharesGenesis atomic.Bool // the node hands out its genesis file, and so may admit guests
+	sharesGenesis atomic.Bool // the node hands out its genesis file
+	admitsGuests  atomic.Bool // isPublic held at Open, and WithholdGenesis has not been called
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer or a validator counts this node as a member, and the node has not taken its list

@@ -64,7 +64,7 @@ type Config struct {
 	Provisional bool
 
 	// MaxGuests is how many libp2p programs may read and publish blocks with their library's default settings, and
-	// 0 admits none. A node admits such guests only while it hands out its genesis file.
+	// 0 admits none. A node has no such guests without ShareGenesis, or if it has members, organisations or a token for reading.
 	MaxGuests int
 
 	// JoinCommand returns the command that the node suggests if a peer at an address hands out another chain.
@@ -80,7 +80,7 @@ type Config struct {
 	// block, or the next one for the mempool. Open checks the newest stored blocks again, and Run the older ones. If
 	// one of them fails, the node goes on, and Node.Warnings has the code "rule_broken".
 	//
-	// The rules are a soft fork that every node should run, so a node that has any ignores ShareGenesis. The functions must
+	// The rules are a soft fork that every node should run, so a node that has any withholds its genesis file. The functions must
 	// be quick and safe for concurrent use, depend only on their arguments, and not call the node. See docs/own-chain.md.
 	CheckHeader      func(chain.Header) error
 	CheckTransaction func(t chain.Transaction, height uint64) error
@@ -122,7 +122,7 @@ type Config struct {
 	Pace time.Duration
 
 	Agent     string // name and version, which peers see
-	APIURL    string // shown to other processes that try to use the data directory; "" is no API
+	APIURL    string // where you serve package api, so that commands find it through the data directory; "" is no API
 	CacheSize int64  // bytes of the store's cache; at least 12 MiB are used, except that 1 turns the cache off
 	SyncAhead int    // bytes of blocks downloaded ahead while syncing; 0 is 32 MiB
 	Metrics   bool   // include libp2p's metrics; they count per process, not per node
@@ -243,7 +243,6 @@ func (s *settings) setDefaults() {
 		s.Now = time.Now
 	}
 	s.Logger = cmp.Or(s.Logger, slog.New(slog.DiscardHandler))
-	s.ShareGenesis = s.ShareGenesis && !s.hasOwnRules()
 	s.MinFree = cmp.Or(s.MinFree, DefaultMinFree)
 	s.Agent = cmp.Or(s.Agent, "lp2pnode")
 	s.dir = cmp.Or(s.DataDir, "/lp2pnode")

@@ -31,8 +31,7 @@ func DryRun(cfg Config) (checks []Check) {
 	if err := s.loadTrust(); err != nil {
 		checks = append(checks, failed("files", "", "%s", err))
 	}
-	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), addresses: newPeerAddresses(), ready: make(chan struct{})}
-	n.repairs.node = n
+	n := newNode(&s)
 	if n.Directory, err = openExisting(s, n.metrics); err != nil {
 		checks = append(checks, failed("store", "", "%s", err))
 	}

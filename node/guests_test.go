@@ -40,19 +40,22 @@ func dialAsGuest(t *testing.T, n simulated) {
 	time.Sleep(5 * time.Second)
 }
 
-func TestNodeAdmitsGuestsOnlyWhileItHandsOutItsGenesis(t *testing.T) {
+func TestNodeAdmitsGuestsOnlyIfEverybodyMayRead(t *testing.T) {
+	addRule := func(c *node.Config) { c.CheckHeader = func(chain.Header) error { return nil } }
 	for name, row := range map[string]struct {
 		change    func(*node.Config)
 		withholds bool
 		guests    float64
 	}{
-		"the defaults":        {func(*node.Config) {}, false, 2},
-		"one place":           {func(c *node.Config) { c.MaxGuests = 1 }, false, 1},
-		"no place":            {func(c *node.Config) { c.MaxGuests = 0 }, false, 0},
-		"no sharing":          {func(c *node.Config) { c.ShareGenesis = false }, false, 0},
-		"members":             {func(c *node.Config) { c.MembersOnly = true }, false, 0},
-		"own rules":           {func(c *node.Config) { c.CheckHeader = func(chain.Header) error { return nil } }, false, 0},
-		"a token for reading": {func(*node.Config) {}, true, 0},
+		"the defaults":          {func(*node.Config) {}, false, 2},
+		"one place":             {func(c *node.Config) { c.MaxGuests = 1 }, false, 1},
+		"no place":              {func(c *node.Config) { c.MaxGuests = 0 }, false, 0},
+		"no sharing":            {func(c *node.Config) { c.ShareGenesis = false }, false, 0},
+		"members":               {func(c *node.Config) { c.MembersOnly = true }, false, 0},
+		"own rules":             {addRule, false, 2},
+		"own rules and a token": {addRule, true, 0},
+		"own rules, no sharing": {func(c *node.Config) { addRule(c); decline(c) }, false, 0},
+		"a token for reading":   {func(*node.Config) {}, true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

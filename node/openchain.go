@@ -17,7 +17,8 @@ func (a *Admission) SharesGenesis() bool { return a.sharesGenesis.Load() }
 // shareGenesis hands out the genesis file to new nodes, if the chain and the settings allow that.
 func (a *Admission) shareGenesis(h host.Host) error {
 	cfg := &a.node.cfg
-	if !a.mayShareGenesis() {
+	a.admitsGuests.Store(a.isPublic())
+	if !a.isPublic() || cfg.hasOwnRules() { // With the file, a plain node would join a chain whose rules it lacks.
 		return nil
 	}
 	answer := openchain.Answer{Genesis: cfg.rules.Params}
@@ -31,7 +32,8 @@ func (a *Admission) shareGenesis(h host.Host) error {
 	return nil
 }
 
-func (a *Admission) mayShareGenesis() bool {
+// isPublic reports whether the chain and the settings let everybody read the blocks.
+func (a *Admission) isPublic() bool {
 	return a.node.cfg.ShareGenesis && a.isOpen() && openchain.IsOpen(a.node.cfg.Params)
 }
 
@@ -39,6 +41,7 @@ func (a *Admission) mayShareGenesis() bool {
 // Package api calls it if reading needs a token.
 func (a *Admission) WithholdGenesis() {
 	a.sharesGenesis.Store(false)
+	a.admitsGuests.Store(false)
 	a.node.host.RemoveStreamHandler(openchain.Protocol)
 }
 

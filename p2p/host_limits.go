@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/x/rate"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/programhost"
 )
 
 // connectionLimits reports each inbound connection that the limits refuse. libp2p's metrics
@@ -71,6 +73,7 @@ func newResourceManager(maxPeers, maxGuests int, metrics bool) (network.Resource
 		l.FD += maxGuests
 	}
 	limitStreams(&limits, 2*maxPeers+maxGuests)
+	limitProgram(&limits, 2*maxPeers+maxGuests)
 	opts := addressLimits(maxPeers/2 + maxGuests)
 	if metrics {
 		reporter, err := rcmgr.NewStatsTraceReporter()
@@ -120,6 +123,23 @@ func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
 	limits.AddProtocolLimit(proto.ProtoIDv2Hop, relaying, rcmgr.BaseLimitIncrease{})
 	relaying.StreamsInbound = peers / 4
 	limits.AddProtocolLimit(proto.ProtoIDv2Stop, relaying, rcmgr.BaseLimitIncrease{})
+}
+
+// limitProgram gives the protocols of an embedding program a third of each peer's inbound streams, and at most half of
+// the host's outbound ones, so that the rest remains for the node.
+func limitProgram(limits *rcmgr.ScalingLimitConfig, peers int) {
+	const each = programhost.StreamsPerPeer
+	perPeer := limits.ServicePeerBaseLimit
+	perPeer.StreamsInbound = each
+	perPeer.StreamsOutbound = each
+	limits.AddServicePeerLimit(programhost.Service, perPeer, rcmgr.BaseLimitIncrease{})
+
+	total := limits.ServiceBaseLimit
+	total.StreamsInbound = peers * each
+	total.StreamsOutbound = limits.SystemBaseLimit.StreamsOutbound / 2
+	total.Streams = total.StreamsInbound + total.StreamsOutbound
+	outbound := limits.SystemLimitIncrease.StreamsOutbound / 2
+	limits.AddServiceLimit(programhost.Service, total, rcmgr.BaseLimitIncrease{Streams: outbound, StreamsOutbound: outbound})
 }
 
 // addressLimits exempts LANs from libp2p's limits per address. Elsewhere an address gets 8

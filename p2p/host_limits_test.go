@@ -1,12 +1,16 @@
 package p2p
 
 import (
+	"fmt"
 	"strconv"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/programhost"
 )
 
 func TestGuestsRaiseTheLimitsOfConnectionsByTheirNumber(t *testing.T) {
@@ -45,6 +49,49 @@ func TestEachOfMaxPeersGetsAStreamOfGossip(t *testing.T) {
 			if err != nil {
 				t.Fatalf("only %d peers get a stream of %s: %v", i, id, err)
 			}
+		}
+	}
+}
+
+func TestProgramLeavesTheNodeAtLeastHalfOfTheStreams(t *testing.T) {
+	for _, direction := range []network.Direction{network.DirInbound, network.DirOutbound} {
+		h, _ := hostWith(t, HostConfig{Key: newKey()})
+		// take opens as many streams of a service with a peer as the limits allow. Each has a protocol of its own.
+		take := func(service string, id int) (count int) {
+			for ; ; count++ {
+				scope, err := h.Network().ResourceManager().OpenStream(peer.ID(strconv.Itoa(id)), direction)
+				if err != nil {
+					return count
+				}
+				t.Cleanup(scope.Done)
+				err = scope.SetProtocol(protocol.ID(fmt.Sprint(service, id, "/", count)))
+				if err == nil && service != "" {
+					err = scope.SetService(service)
+				}
+				if err != nil {
+					scope.Done()
+					return count
+				}
+			}
+		}
+		program := take(programhost.Service, 0)
+		if program != programhost.StreamsPerPeer {
+			t.Errorf("%s: the program gets %d streams with a peer", direction, program)
+		}
+		peers := 1
+		for ; ; peers++ {
+			count := take(programhost.Service, peers)
+			if count == 0 {
+				break
+			}
+			program += count
+		}
+		node := 0
+		for id := range peers {
+			node += take("", id)
+		}
+		if peers < defaultPeers/2 || node < program {
+			t.Errorf("%s: with %d peers, the program gets %d streams, and the node %d", direction, peers, program, node)
 		}
 	}
 }

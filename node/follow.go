@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+)
+
+// Follow yields each block that joins the best chain after a cursor, and waits for more at the tip. In a reorg, it first
+// yields the blocks that leave the best chain, newest first and with Revert set. The zero cursor begins with block 1.
+//
+//	for step, err := range n.Follow(ctx, saved) {
+//		if err != nil {
+//			return err
+//		}
+//		if step.Revert {
+//			undo(step.Block)
+//		} else {
+//			apply(step.Block)
+//		}
+//		saved = step.Cursor()
+//	}
+//
+// Save the cursor together with your state, and a restarted program also learns of a reorg that it has missed. The body
+// of the loop may be slow and may call the node, because it holds no lock.
+//
+// Unless you leave the loop, it ends with an error: when ctx ends, when the node is closed, or when a block cannot be read.
+// The error matches [ledger.ErrUnknownCursor] if the node lacks the cursor's block, as it may after a rollback or a restore.
+func (n *Node) Follow(ctx context.Context, after chain.Cursor) iter.Seq2[chain.Step, error] {
+	if after == (chain.Cursor{}) {
+		after = n.Rules().Genesis().Cursor()
+	}
+	return func(yield func(chain.Step, error) bool) {
+		for at := after; ; {
+			step, err := n.awaitStep(ctx, at)
+			if err != nil {
+				yield(chain.Step{}, err)
+				return
+			}
+			at = step.Cursor() // The loop's body may change the block.
+			if !yield(step, nil) {
+				return
+			}
+		}
+	}
+}
+
+// awaitStep returns the first step after a cursor.
+func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, error) {
+	for {
+		changed := n.ledger.Changed() // This comes before the read, so that no change is missed.
+		select {
+		case <-ctx.Done():
+			return chain.Step{}, ctx.Err()
+		case <-n.closing:
+			return chain.Step{}, errClosed
+		default:
+		}
+		steps, err := n.stepAfter(at)
+		if err != nil {
+			return chain.Step{}, err
+		}
+		if len(steps) > 0 {
+			return steps[0], nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-n.closing:
+		}
+	}
+}
+
+// stepAfter returns no step at the tip, and otherwise only one, because a block may have 8 MiB.
+func (n *Node) stepAfter(at chain.Cursor) ([]chain.Step, error) {
+	tip := n.ledger.Tip().Tip
+	if tip.Cursor() == at { // Most changes are those of the mempool, and need not take the ledger's lock.
+		return nil, nil
+	}
+	steps, _, err := n.ledger.Since(at, 1)
+	if errors.Is(err, ledger.ErrUnknownCursor) {
+		err = fmt.Errorf("%w; wait until the node has caught up, or begin again with the zero cursor", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("follow the chain after block %d (%s): %w", at.Height, at.Hash, err)
+	}
+	return steps, nil
+}
