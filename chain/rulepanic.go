@@ -8,7 +8,7 @@ var ErrRulePanicked = errors.New("a rule of this program has panicked")
 
 // RulePanicError is ErrRulePanicked with its details.
 type RulePanicError struct {
-	Rule  string // the field of node.Config, which is CheckHeader or CheckTransaction
+	Rule  string // the field of node.Config, which is CheckHeader, CheckLink or CheckTransaction
 	Value string // of the panic; it is meant for the log, and not for clients
 
 	// Block is the block at which the rule has panicked. It is zero if the ledger does not remember that block.

@@ -75,14 +75,18 @@ type Config struct {
 	// block, so that keys of former validators cannot mislead it (protocol §12.7).
 	Trust chain.Hash
 
-	// CheckHeader and CheckTransaction add your own rules to the validator, on a mined chain of your own that has no
+	// CheckHeader, CheckLink and CheckTransaction add your own rules to the validator, on a mined chain of your own that has no
 	// validators. An error refuses the block or transaction under the rule "own". height is that of the transaction's
 	// block, or the next one for the mempool. Open checks the newest stored blocks again, and Run the older ones. If
 	// one of them fails, the node goes on, and Node.Warnings has the code "rule_broken".
 	//
+	// CheckLink also gets the header of the block's parent, which need not be the tip. The parent of block 1 is the
+	// genesis block, whose Data is not yours.
+	//
 	// The rules are a soft fork that every node should run, so a node that has any withholds its genesis file. The functions must
 	// be quick and safe for concurrent use, depend only on their arguments, and not call the node. See docs/own-chain.md.
 	CheckHeader      func(chain.Header) error
+	CheckLink        func(parent, header chain.Header) error
 	CheckTransaction func(t chain.Transaction, height uint64) error
 
 	Mine         bool
@@ -220,7 +224,9 @@ func validate(cfg Config) (settings, error) {
 	return s, cmp.Or(s.checkOwnRules(), s.checkMining())
 }
 
-func (s *settings) hasOwnRules() bool { return s.CheckHeader != nil || s.CheckTransaction != nil }
+func (s *settings) hasOwnRules() bool {
+	return s.CheckHeader != nil || s.CheckLink != nil || s.CheckTransaction != nil
+}
 
 func (s *settings) checkOwnRules() error {
 	const advice = "create a mined chain with lp2pnode genesis new, or put the rules into an application (package node/app) on a chain with validators"

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -175,6 +176,23 @@ func TestRunningNodeFindsABrokenRuleBelowTheBlocksThatOpenChecks(t *testing.T) {
 	}
 	n := nodetest.Start(t, withOwnRules(cfg))
 	testenv.Await(t, "the warning", func() bool { return strings.Contains(fmt.Sprint(n.Warnings()), "at block 1: rule own: a bad text") })
+}
+
+func TestNodeWithOnlyARuleForLinksAppliesItAndWithholdsItsGenesis(t *testing.T) {
+	t.Parallel()
+	cfg := nodetest.Config()
+	cfg.CheckLink = func(parent, h chain.Header) error {
+		if h.Data == parent.Data {
+			return errors.New("a bad text, which the parent has too")
+		}
+		return nil
+	}
+	n := nodetest.Start(t, cfg)
+	grow(t, n, "a", "b", "a")
+	requireOwnRule(t, n.SubmitBlock(t.Context(), nextBlock(t, n, "a")))
+	if n.Admission().SharesGenesis() || slices.Contains(n.Host().Mux().Protocols(), openchain.Protocol) {
+		t.Error("the node hands out its genesis file")
+	}
 }
 
 func TestOwnRulesNeedAMinedChainOfOnesOwn(t *testing.T) {

@@ -56,7 +56,11 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 	if isStored, err := l.Has(b.Hash); isStored || err != nil {
 		return results, err
 	}
-	return explainOwn(results, l.own.checkBlock(b))
+	parent, err := l.store.BlockInfo(b.PrevHash)
+	if err != nil {
+		return results, err
+	}
+	return explainOwn(results, l.own.checkBlock(&parent.Header, b))
 }
 
 func areAllOK(results []chain.RuleResult) bool {

@@ -15,7 +15,7 @@ const keptPanics = 16
 // RulePanic is a block that the ledger could not judge, because a rule of the embedding program has panicked.
 type RulePanic struct {
 	Block chain.Cursor
-	Rule  string     // CheckHeader or CheckTransaction
+	Rule  string     // CheckHeader, CheckLink or CheckTransaction
 	work  chain.Work // the most that headers have proved for a chain with the block
 }
 

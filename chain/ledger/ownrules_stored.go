@@ -44,7 +44,7 @@ func (c *storedCheck) checkNewest(rules ownRules, st *store.Store, tip chain.Cur
 	c.next = tip
 	size := 0
 	for range min(tip.Height, blocksCheckedAtOpen) {
-		b, err := st.Block(c.next.Hash)
+		parent, b, err := c.readNext()
 		if err != nil { // The node has to start in order to repair its store. CheckOlderBlocks reads the block again.
 			return
 		}
@@ -52,13 +52,23 @@ func (c *storedCheck) checkNewest(rules ownRules, st *store.Store, tip chain.Cur
 		if size > bytesCheckedAtOpen {
 			return
 		}
-		c.check(b)
+		c.check(parent, b)
 	}
 }
 
+// readNext returns the next block, and the header of its parent.
+func (c *storedCheck) readNext() (*chain.Header, *chain.Block, error) {
+	b, err := c.store.Block(c.next.Hash)
+	if err != nil {
+		return nil, nil, err
+	}
+	parent, err := c.store.BlockInfo(b.PrevHash)
+	return &parent.Header, b, err
+}
+
 // check applies the rules to the next block, and moves on to its parent.
-func (c *storedCheck) check(b *chain.Block) {
-	err := c.rules.checkBlock(b)
+func (c *storedCheck) check(parent *chain.Header, b *chain.Block) {
+	err := c.rules.checkBlock(parent, b)
 	if errors.Is(err, chain.ErrRulePanicked) { // A panic says nothing about the block, and one stack in the log is enough.
 		c.rules.log = slog.New(slog.DiscardHandler)
 	}
@@ -76,11 +86,11 @@ func (c *storedCheck) check(b *chain.Block) {
 func (l *Ledger) CheckOlderBlocks(ctx context.Context) error {
 	c := &l.storedCheck
 	for c.next.Height > 0 && ctx.Err() == nil {
-		b, err := c.store.Block(c.next.Hash)
+		parent, b, err := c.readNext()
 		if err != nil {
 			return fmt.Errorf("check block %d against the rules of this program: %w", c.next.Height, err)
 		}
-		c.check(b)
+		c.check(parent, b)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -28,14 +27,7 @@ func (w *world) wantBrokenRule(height, checkedFrom uint64) {
 // reopenWithHeaderRule opens the ledger again with a rule for headers, and returns what it logs.
 func (w *world) reopenWithHeaderRule(check func(chain.Header) error) *bytes.Buffer {
 	w.t.Helper()
-	log := &bytes.Buffer{}
-	cfg := ledger.Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
-	cfg.CheckHeader = check
-	var err error
-	if w.ledger, err = ledger.Open(w.store, w.rules, cfg); err != nil {
-		w.t.Fatal(err)
-	}
-	return log
+	return w.reopenWith(ledger.Config{CheckHeader: check})
 }
 
 func (w *world) checkOlderBlocks(ctx context.Context) {

@@ -76,13 +76,15 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 		return batch, accounts, err
 	}
 	history := at.History()
+	parent := &at.Tip
 	for i, hash := range branch {
 		b := blocks[i]
 		if find(staged, hash) == nil { // A plain node or an earlier version of the program may have stored it.
-			if err := l.own.checkBlock(b); errors.Is(err, chain.ErrInvalid) {
+			if err := l.own.checkBlock(parent, b); errors.Is(err, chain.ErrInvalid) {
 				return batch, accounts, &branchError{branch[i:], err}
 			}
 		}
+		parent = &b.Header
 		diff, err := l.rules.VerifyAndExecute(b, accounts.get)
 		if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
 			return batch, accounts, &branchError{branch[i:], err}
