@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,7 +14,7 @@ func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 		"go": {"client/main.go", "embedded/main.go"}, "python": {"", ""}, "js": {"", ""},
 	})
 	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": {"read.py"}, "js": {""}})
-	requireQuotes(t, "own-chain.md", map[string][]string{"go": {"ownrule/main.go", "ownrule/main.go", "ownrule/main.go"}})
+	requireQuotes(t, "own-chain.md", map[string][]string{"go": slices.Repeat([]string{"ownrule/main.go"}, 7)})
 }
 
 // requireQuotes takes the example of each block of a page by its language, or "" for a block that quotes none.

@@ -50,7 +50,9 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	})
 	t.Run("development chain", func(t *testing.T) {
 		p := &programmer{reader: newReader(t), programs: programs, isMined: true}
-		commands := documentedCommands(t, developPage)
+		commands := slices.DeleteFunc(documentedCommands(t, developPage), func(c documentedCommand) bool {
+			return !strings.Contains(c.line, "dev.json")
+		})
 		p.output(commands[0].line)
 		p.node = p.launch(commands[1].line)
 		nodetest.Await(t, "the node", func() bool { return p.status("").PeerID != "" })
@@ -365,9 +367,9 @@ func (p *programmer) requireEventsOverWebSocket() {
 	}
 }
 
-// recordThroughGateway runs the page's first three examples.
+// recordThroughGateway runs the page's three examples for the gateway.
 func (p *programmer) recordThroughGateway() {
-	page := readPage(p.t, "develop.md")
+	page := gatewayTutorial(p.t)
 	_, stop := p.background(regexp.MustCompile("lp2pnode serve [^`]+").FindString(page))
 	defer stop()
 	nodetest.Await(p.t, "the gateway", func() bool {

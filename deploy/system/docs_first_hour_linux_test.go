@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// firstHour are the pages that TestFirstHourInOneHome follows.
+// firstHour are the pages that TestFirstHourInOneHome follows. TestOwnChainTutorialAsWritten has the programs of ownChainPage.
 var firstHour = []string{"README.md", "docs/first-network.md", ownChainPage, "docs/consortium.md", "docs/faq.md"}
 
 // TestFirstHourInOneHome follows the pages in the order in which people read them. Each machine keeps
@@ -37,7 +37,7 @@ func TestFirstHourInOneHome(t *testing.T) {
 
 	u := &tutorial{manual: &manual{t: t, values: map[string]string{}, typed: map[string]bool{}}}
 	u.visitCluster(north, east)
-	r.followOwnChain()
+	r.runPlainNodeOfOwnChain()
 	u.all = []*party{north, east, loopbackParty(t, "south", t.TempDir()), loopbackParty(t, "west", t.TempDir())}
 	for _, c := range documentedCommands(t, "README.md") {
 		if regexp.MustCompile(`^lp2pnode (found|join) `).MatchString(c.line) && !slices.Contains(u.commands("consortium"), c.line) {

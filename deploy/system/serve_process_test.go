@@ -340,7 +340,7 @@ func TestPagesRecordByServe(t *testing.T) {
 	t.Parallel()
 	genesis, dir := servedValidator(t)
 	s := startServe(t, dir)
-	develop, manual := readPage(t, "develop.md"), readPage(t, "gateway.md")
+	develop, manual := gatewayTutorial(t), readPage(t, "gateway.md")
 	block := func(language string) string {
 		_, rest, _ := strings.Cut(develop, "```"+language+"\n")
 		code, _, _ := strings.Cut(rest, "```")
@@ -350,7 +350,7 @@ func TestPagesRecordByServe(t *testing.T) {
 		return code
 	}
 	if !strings.HasPrefix(develop[strings.Index(develop, "```"):], "```sh\ncurl ") {
-		t.Error("develop.md does not begin with curl")
+		t.Error("the section on the gateway does not begin with curl")
 	}
 	programs := [][]string{{"python3", "-c", block("python")}, {"node", "--input-type=module", "-e", block("js")}}
 	for _, line := range regexp.MustCompile(`(?m)^curl .*:9474/v1/records.*$`).FindAllString(develop+manual, -1) {
@@ -384,6 +384,16 @@ func TestPagesRecordByServe(t *testing.T) {
 	if account, err := exec.Command("lp2pnode", "account", "--json", "--data-dir", dir).Output(); err != nil || !regexp.MustCompile(fmt.Sprintf(`"next_nonce": ?%d\b`, len(slices.Compact(ids)))).Match(account) {
 		t.Errorf("want one record for each of %d programs, got %s, %v", len(ids), account, err)
 	}
+}
+
+// gatewayTutorial returns develop.md from its section on the gateway on.
+func gatewayTutorial(t *testing.T) string {
+	t.Helper()
+	_, section, found := strings.Cut(readPage(t, "develop.md"), "\n## Record through the HTTP gateway\n")
+	if !found {
+		t.Fatal("develop.md has no section on the gateway")
+	}
+	return section
 }
 
 func readPage(t *testing.T, name string) string {

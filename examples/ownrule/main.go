@@ -1,4 +1,5 @@
-// Command ownrule runs a node whose validator accepts only temperatures, and mines a block for each line of its input.
+// Command ownrule keeps the readings of an electricity meter on a chain whose validator accepts only rising values.
+// It mines a block for each line of its input, and sends a line that begins with "say " to the other programs.
 // docs/own-chain.md is its tutorial.
 //
 //	go run ./examples/ownrule GENESIS DIRECTORY [MULTIADDR...]
@@ -7,14 +8,25 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log"
 	"log/slog"
+	"net"
 	"os"
 	"os/signal"
-	"regexp"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -24,16 +36,31 @@ func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("usage: ownrule GENESIS DIRECTORY [MULTIADDR...]")
 	}
-	if err := run(os.Args[1], os.Args[2], os.Args[3:]); err != nil {
+	err := run(os.Args[1], os.Args[2], os.Args[3:])
+	if err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
 
-var temperature = regexp.MustCompile(`^-?\d+(\.\d+)? °?C$`)
+func parseReading(text string) (uint64, error) {
+	digits, hasUnit := strings.CutSuffix(text, " kWh")
+	value, err := strconv.ParseUint(digits, 10, 64)
+	if !hasUnit || err != nil {
+		return 0, fmt.Errorf("%.40q is not a reading in kWh", text)
+	}
+	return value, nil
+}
 
-func checkTemperature(text string) error {
-	if !temperature.MatchString(text) {
-		return fmt.Errorf("%.40q is not a temperature", text)
+func checkReading(text string) error {
+	_, err := parseReading(text)
+	return err
+}
+
+func checkRising(parent, h chain.Header) error {
+	before, _ := parseReading(parent.Data) // The genesis block has no reading, and counts as 0.
+	value, _ := parseReading(h.Data)       // CheckHeader refuses any other text.
+	if value <= before {
+		return fmt.Errorf("%d kWh is not above %d kWh", value, before)
 	}
 	return nil
 }
@@ -47,14 +74,22 @@ func run(genesis, dir string, peers []string) error {
 	if err != nil {
 		return err
 	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // for the API
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+
 	cfg := node.ConfigFor(params)
 	cfg.DataDir = dir
 	cfg.Listen = []string{"/ip4/0.0.0.0/tcp/0"} // a free port
 	cfg.Bootstrap = peers
+	cfg.APIURL = "http://" + listener.Addr().String()
 	cfg.Logger = slog.Default()
 	cfg.Mine = false // This program mines only when it has data.
-	cfg.CheckHeader = func(h chain.Header) error { return checkTemperature(h.Data) }
-	cfg.CheckTransaction = func(t chain.Transaction, _ uint64) error { return checkTemperature(t.Data) }
+	cfg.CheckHeader = func(h chain.Header) error { return checkReading(h.Data) }
+	cfg.CheckLink = checkRising
+	cfg.CheckTransaction = func(t chain.Transaction, _ uint64) error { return checkReading(t.Data) }
 	n, err := node.Open(cfg)
 	if err != nil {
 		return err
@@ -68,32 +103,121 @@ func run(genesis, dir string, peers []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	go mineLines(ctx, n)
-	return n.Run(ctx)
+	tasks, ctx := errgroup.WithContext(ctx)
+	notes, err := joinNotes(ctx, n)
+	if err != nil {
+		return err
+	}
+	server := api.New(n, api.Config{Token: n.APIToken()})
+	tasks.Go(func() error { return server.Serve(ctx, listener) })
+	tasks.Go(func() error { return n.Run(ctx) })
+	tasks.Go(func() error { return follow(ctx, n, filepath.Join(dir, "cursor.json")) })
+	tasks.Go(func() error { return printNotes(ctx, notes) })
+	go func() { // This is no task, because nothing can interrupt a read of the terminal.
+		<-n.Ready()
+		fmt.Println("listening at", n.Addrs()[0])
+		fmt.Println("web UI at", cfg.APIURL)
+		readLines(ctx, n, notes)
+	}()
+	return tasks.Wait()
 }
 
-func mineLines(ctx context.Context, n *node.Node) {
-	<-n.Ready()
-	fmt.Println("listening at", n.Addrs()[0])
+func readLines(ctx context.Context, n *node.Node, notes *pubsub.Topic) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if block, err := mine(ctx, n, lines.Text()); err != nil {
-			fmt.Println("refused:", err)
+		var err error
+		if note, isNote := strings.CutPrefix(lines.Text(), "say "); isNote {
+			err = notes.Publish(ctx, []byte(note))
 		} else {
-			fmt.Printf("block %d has %s\n", block.Height, block.Data)
+			err = mine(ctx, n, lines.Text())
+		}
+		if err != nil {
+			fmt.Println("refused:", err)
 		}
 	}
 }
 
 // mine adds a block with a text and the waiting transactions to the chain, and publishes it.
-func mine(ctx context.Context, n *node.Node, text string) (*chain.Block, error) {
+func mine(ctx context.Context, n *node.Node, text string) error {
 	template, _, err := n.Ledger().Template(chain.Address(n.ID()), text)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	header, err := miner.NewCPU(1, 0).Seal(ctx, template.Header)
 	if err != nil {
+		return err
+	}
+	return n.SubmitBlock(ctx, chain.NewBlock(header, template.Transactions))
+}
+
+// follow prints each change of the best chain, and goes on where its last run has stopped.
+func follow(ctx context.Context, n *node.Node, cursorFile string) error {
+	saved, err := loadCursor(cursorFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w", cursorFile, err)
+	}
+	for step, err := range n.Follow(ctx, saved) {
+		if err != nil {
+			return err
+		}
+		if step.Revert {
+			fmt.Printf("block %d with %s was reverted\n", step.Block.Height, step.Block.Data)
+		} else {
+			fmt.Printf("block %d has %s\n", step.Block.Height, step.Block.Data)
+		}
+		if err := saveCursor(cursorFile, step.Cursor()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadCursor returns the zero cursor if there is no file.
+func loadCursor(file string) (cursor chain.Cursor, err error) {
+	raw, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return cursor, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(raw, &cursor)
+	}
+	return cursor, err
+}
+
+// saveCursor replaces the file in one step, so that a killed program leaves either cursor in it.
+func saveCursor(file string, cursor chain.Cursor) error {
+	raw, err := json.Marshal(cursor)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(file+".new", raw, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// joinNotes starts the program's own GossipSub, which runs until ctx ends.
+func joinNotes(ctx context.Context, n *node.Node) (*pubsub.Topic, error) {
+	gossip, err := pubsub.NewGossipSub(ctx, n.Host(), pubsub.WithGossipSubProtocols(
+		[]protocol.ID{"/sensors/meshsub/1.2.0"},
+		func(f pubsub.GossipSubFeature, _ protocol.ID) bool {
+			return pubsub.GossipSubDefaultFeatures(f, pubsub.GossipSubID_v12)
+		}))
+	if err != nil {
 		return nil, err
 	}
-	block := chain.NewBlock(header, template.Transactions)
-	return block, n.SubmitBlock(ctx, block)
+	return gossip.Join("notes")
+}
+
+func printNotes(ctx context.Context, notes *pubsub.Topic) error {
+	messages, err := notes.Subscribe()
+	if err != nil {
+		return err
+	}
+	for {
+		m, err := messages.Next(ctx)
+		if err != nil {
+			return err
+		}
+		fmt.Printf("%s says %.200q\n", m.GetFrom(), m.Data)
+	}
 }
