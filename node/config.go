@@ -75,10 +75,10 @@ type Config struct {
 	// block, so that keys of former validators cannot mislead it (protocol §12.7).
 	Trust chain.Hash
 
-	// CheckHeader, CheckLink and CheckTransaction add your own rules to the validator, on a mined chain of your own that has no
-	// validators. An error refuses the block or transaction under the rule "own". height is that of the transaction's
-	// block, or the next one for the mempool. Open checks the newest stored blocks again, and Run the older ones. If
-	// one of them fails, the node goes on, and Node.Warnings has the code "rule_broken".
+	// CheckHeader, CheckLink and CheckTransaction add your own rules to the validator, on a mined chain of your own that
+	// has no validators. An error refuses the block or transaction under the rule "own". height is that of the
+	// transaction's block, or the next one for the mempool. Open checks the newest stored blocks again, and Run the older
+	// ones. If one of them fails, the node goes on, and Node.Warnings has the code "rule_broken".
 	//
 	// CheckLink also gets the header of the block's parent, which need not be the tip. The parent of block 1 is the
 	// genesis block, whose Data is not yours.
