@@ -60,9 +60,12 @@ func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, erro
 			return chain.Step{}, errClosed
 		default:
 		}
-		steps, err := n.stepAfter(at)
+		steps, _, err := n.ledger.Since(at, 1) // A block may have 8 MiB.
+		if errors.Is(err, ledger.ErrUnknownCursor) {
+			err = fmt.Errorf("%w; wait until the node has caught up, or begin again with the zero cursor", err)
+		}
 		if err != nil {
-			return chain.Step{}, err
+			return chain.Step{}, fmt.Errorf("follow the chain after block %d (%s): %w", at.Height, at.Hash, err)
 		}
 		if len(steps) > 0 {
 			return steps[0], nil
@@ -73,20 +76,4 @@ func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, erro
 		case <-n.closing:
 		}
 	}
-}
-
-// stepAfter returns no step at the tip, and otherwise only one, because a block may have 8 MiB.
-func (n *Node) stepAfter(at chain.Cursor) ([]chain.Step, error) {
-	tip := n.ledger.Tip().Tip
-	if tip.Cursor() == at { // Most changes are those of the mempool, and need not take the ledger's lock.
-		return nil, nil
-	}
-	steps, _, err := n.ledger.Since(at, 1)
-	if errors.Is(err, ledger.ErrUnknownCursor) {
-		err = fmt.Errorf("%w; wait until the node has caught up, or begin again with the zero cursor", err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("follow the chain after block %d (%s): %w", at.Height, at.Hash, err)
-	}
-	return steps, nil
 }

@@ -8,10 +8,13 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -74,6 +77,21 @@ func TestNodeAdmitsGuestsOnlyIfEverybodyMayRead(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestGuestsOfANodeWithOwnRulesTakeNoConnectionsFromNodes(t *testing.T) {
+	connections := func(change func(*node.Config)) (limit int) {
+		cfg := withOwnRules(nodetest.Config())
+		change(&cfg)
+		succeed(t, nodetest.Open(t, cfg).Host().Network().ResourceManager().ViewSystem(func(scope network.ResourceScope) error {
+			limit = scope.(rcmgr.ResourceScopeLimiter).Limit().GetConnLimit(network.DirInbound)
+			return nil
+		}))
+		return limit
+	}
+	if without, with := connections(decline), connections(unchanged); with != without+node.DefaultConfig().MaxGuests {
+		t.Errorf("the node accepts %d connections without guests, and %d with them", without, with)
 	}
 }
 
