@@ -25,7 +25,7 @@ func TestMemberWithoutPeersNeitherVouchesForItselfNorBlamesTheNetwork(t *testing
 	group := &departure.Group{
 		Organisations: &client.Organisations{Organisations: []client.Organisation{{Name: "north", Administrator: "key"}}},
 		Validators:    &client.Validators{Validators: []client.Validator{{Address: "owner", Power: 1}}},
-		Members:       &client.Members{Owner: "owner", Members: []chain.Address{"owner", "self"}},
+		Members:       &client.Members{Owner: "owner", Members: []chain.Address{"owner", "self"}, Nodes: []client.MemberNode{{ID: "owner"}, {ID: "self"}}},
 	}
 	for _, row := range []struct {
 		peers, readers int
