@@ -54,7 +54,7 @@ func (c *Connector) isInCrowd() bool {
 		if present >= enoughPeers {
 			break
 		}
-		if !p.announced.IsZero() && !c.connected(id) {
+		if p.isAnnouncedNode() && !c.connected(id) {
 			present++
 		}
 	}

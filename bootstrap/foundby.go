@@ -48,6 +48,18 @@ func (c *Connector) noteDial(to peer.AddrInfo, source string) (end func()) {
 	}
 }
 
+// isOnlyAnnounced reports whether mDNS is all that the node knows about a peer, which may then be any libp2p program.
+func (c *Connector) isOnlyAnnounced(p *knownPeer) bool {
+	return c.sourceOf(p) == FoundByMDNS && !p.handshaked && !p.required()
+}
+
+// IsOnlyAnnounced reports whether mDNS is the only reason for the dial of a peer that is under way. It may be called at
+// any time, and does not block.
+func (c *Connector) IsOnlyAnnounced(id peer.ID) bool {
+	_, found := c.onlyAnnounced.Load(id)
+	return found
+}
+
 // WasAnnounced reports whether mDNS has announced a peer since the start. It may be called at any time, and does not block.
 func (c *Connector) WasAnnounced(id peer.ID) bool { return c.announced.Contains(id) }
 

@@ -1,10 +1,13 @@
 package bootstrap
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 )
@@ -59,5 +62,74 @@ func TestBookForgetsAPeerThatTurnsOutToBeAReader(t *testing.T) {
 		if stays := book.peers[p.ID] != nil; stays != row.stays || stays && p.rejects() {
 			t.Errorf("%s: the reader stays in the book (%t), and seems to reject the node (%t)", name, stays, p.rejects())
 		}
+	}
+}
+
+func TestAnnouncedProgramIsNotMissedOnceItHasLeft(t *testing.T) {
+	for name, row := range map[string]struct {
+		isProgram, dialsFirst bool
+	}{
+		"a node":                     {},
+		"a program":                  {isProgram: true},
+		"a program that dials first": {isProgram: true, dialsFirst: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			net, hosts := mesh(t, 2)
+			defer net.Close()
+			own, other := hosts[0], hosts[1]
+			network := testNetwork{host: own}
+			if row.isProgram {
+				network.onlyNode = randomPeerID()
+			}
+			c := start(t, own, Config{Network: network})
+			announce := func(seconds int) {
+				for range seconds {
+					c.events <- func(now time.Time) { c.handleAnnouncement(*host.InfoFromHost(other), now) }
+					time.Sleep(time.Second)
+				}
+			}
+			if row.dialsFirst {
+				if err := other.Connect(t.Context(), *host.InfoFromHost(own)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			announce(2)
+			if err := errors.Join(net.UnlinkPeers(own.ID(), other.ID()), net.DisconnectPeers(own.ID(), other.ID())); err != nil {
+				t.Fatal(err)
+			}
+			announce(120)
+			isMissed := len(c.Missing()) > 0 || c.log.has("WARN")
+			if isMissed == row.isProgram {
+				t.Errorf("%s: got the missing peers %v", name, c.Missing())
+			}
+		})
+	}
+}
+
+func TestOnlyAnUnknownPeerIsDialledOnlyForMDNS(t *testing.T) {
+	for name, row := range map[string]struct {
+		peer knownPeer
+		want bool
+	}{
+		"announced":  {knownPeer{locatedBy: FoundByMDNS}, true},
+		"suggested":  {knownPeer{locatedBy: FoundByPeer}, false},
+		"remembered": {knownPeer{locatedBy: FoundByMDNS, handshaked: true}, false},
+		"configured": {knownPeer{locatedBy: FoundByMDNS, configured: true}, false},
+		"validator":  {knownPeer{locatedBy: FoundByMDNS, validator: true}, false},
+	} {
+		if got := new(Connector).isOnlyAnnounced(&row.peer); got != row.want {
+			t.Errorf("%s: want %t", name, row.want)
+		}
+	}
+}
+
+func TestProgramThatBecomesANodeIsMissedAgain(t *testing.T) {
+	book := openBook(nil, "", nil)
+	p := book.recordFound("program", time.Now())
+	p.announced = time.Now()
+	p.isProgram = true
+	book.recordHandshake(peerInfo{id: p.ID, addrs: []ma.Multiaddr{ma.StringCast("/ip4/192.0.2.1/tcp/1")}}, time.Now())
+	if got := p.wantedAs(); got != SourceMDNS {
+		t.Errorf("the node is wanted as %q", got)
 	}
 }
