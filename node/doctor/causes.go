@@ -279,7 +279,7 @@ func (c *checker) nameOf(id string) string {
 		}
 	}
 	for _, p := range c.peers {
-		if p.ID == id {
+		if p.ID == id && p.State != client.PeerGuest {
 			_, name, _ := strings.Cut(p.Agent, " ")
 			return name
 		}
