@@ -32,12 +32,15 @@ func TestVotePassesAFullWindow(t *testing.T) {
 func TestOnlyCongestionExcusesALongSilence(t *testing.T) {
 	for name, row := range map[string]struct {
 		congested []int // among four connections, of which the first is silent
+		apart     []int
 		want      time.Duration
 	}{
-		"none":        {nil, transfer.Silence},
-		"its own":     {[]int{0}, congestedSilence},
-		"one other":   {[]int{1}, transfer.Silence},
-		"most others": {[]int{1, 2}, congestedSilence},
+		"none":           {nil, nil, transfer.Silence},
+		"its own":        {[]int{0}, nil, congestedSilence},
+		"one other":      {[]int{1}, nil, transfer.Silence},
+		"most others":    {[]int{1, 2}, nil, congestedSilence},
+		"only guests":    {[]int{1, 2}, []int{1, 2}, transfer.Silence},
+		"all but guests": {[]int{1}, []int{2, 3}, congestedSilence},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			all := &siblings{}
@@ -46,6 +49,9 @@ func TestOnlyCongestionExcusesALongSilence(t *testing.T) {
 				conns = append(conns, newConn(nil, &countingConn{}, all))
 				all.add(conns[i])
 				conns[i].window.addPing(time.Now())
+			}
+			for _, i := range row.apart {
+				conns[i].isApart.Store(true)
 			}
 			time.Sleep(2 * maxPrompt)
 			for _, i := range row.congested {
