@@ -35,6 +35,7 @@ type Admission struct {
 
 	sharesGenesis atomic.Bool // the node hands out its genesis file
 	admitsGuests  atomic.Bool // isPublic held at Open, and WithholdGenesis has not been called
+	isWithheld    atomic.Bool // WithholdGenesis has been called
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer or a validator counts this node as a member, and the node has not taken its list

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"crypto/rand"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,5 +115,24 @@ func TestNegativeNumberOfGuestsIsRefused(t *testing.T) {
 	cfg.MaxGuests = -1
 	if n, err := node.Open(cfg); err == nil {
 		t.Error("the node opens", n.Close())
+	}
+}
+
+func TestRefusedGuestIsBlamedOnTheTokenAndNotOnTheSettingThatFollowsFromIt(t *testing.T) {
+	for want, needsToken := range map[string]bool{"a token for reading": true, "--share-genesis is false": false} {
+		synctest.Test(t, func(t *testing.T) {
+			t.Cleanup(func() { time.Sleep(time.Hour) })
+			cfg := minerConfig()
+			cfg.Mine = false
+			cfg.ShareGenesis = false
+			n := simulate(t, cfg)
+			if needsToken {
+				n.Admission().WithholdGenesis()
+			}
+			dialAsGuest(t, n)
+			if peers := n.Network().Peers(); len(peers) != 1 || !strings.Contains(peers[0].Detail, want) {
+				t.Errorf("want a refusal with %q, got %+v", want, peers)
+			}
+		})
 	}
 }

@@ -40,6 +40,7 @@ func (a *Admission) isPublic() bool {
 // WithholdGenesis keeps the node from handing out its genesis file and from admitting guests, whatever Config.ShareGenesis says.
 // Package api calls it if reading needs a token.
 func (a *Admission) WithholdGenesis() {
+	a.isWithheld.Store(true)
 	a.sharesGenesis.Store(false)
 	a.admitsGuests.Store(false)
 	a.node.host.RemoveStreamHandler(openchain.Protocol)
