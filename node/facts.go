@@ -177,7 +177,9 @@ func (n *Node) finalityFacts() *health.Finality {
 	}
 	names := map[chain.Address]string{}
 	for _, p := range n.net.Peers() {
-		_, names[n.addresses.of(p.ID)], _ = strings.Cut(p.Agent, " ")
+		if p.Kind != p2p.KindGuest {
+			_, names[n.addresses.of(p.ID)], _ = strings.Cut(p.Agent, " ")
+		}
 	}
 	for _, v := range state.Validators {
 		offset, connected := ahead[v.Address]
