@@ -119,6 +119,7 @@ func TestAnnouncedPeerIsListedAsDisconnectedOnlyIfTheNodeMissesIt(t *testing.T) 
 // announcedLater is a p2p.Discovery for which mDNS announces every peer after it has disconnected.
 type announcedLater struct{}
 
+func (announcedLater) IsOnlyAnnounced(peer.ID) bool    { return false }
 func (announcedLater) DialSource(peer.ID) string       { return "" }
 func (announcedLater) WasAnnounced(peer.ID) bool       { return false }
 func (announcedLater) LastAnnounced(peer.ID) time.Time { return time.Now().Add(time.Hour) }

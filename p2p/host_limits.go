@@ -48,7 +48,10 @@ func (r connectionLimits) OpenConnection(dir network.Direction, usefd bool, from
 	if err != nil && dir == network.DirInbound && r.onRefused != nil {
 		r.onRefused()
 	}
-	return scope, err
+	if err != nil {
+		return nil, err
+	}
+	return &connScope{ConnManagementScope: scope}, nil
 }
 
 // lanPrefixes are the address ranges in which many nodes may share an address (a lab, a

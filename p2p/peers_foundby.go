@@ -32,6 +32,8 @@ const FoundByInbound = "inbound"
 type Discovery interface {
 	// DialSource says what has led to the dial of a peer that is under way, or returns "".
 	DialSource(peer.ID) string
+	// IsOnlyAnnounced reports whether mDNS is the only reason for the dial of a peer that is under way.
+	IsOnlyAnnounced(peer.ID) bool
 	// WasAnnounced reports whether mDNS has announced a peer.
 	WasAnnounced(peer.ID) bool
 	// LastAnnounced returns when mDNS last announced a peer, or zero if it has said goodbye since.
@@ -46,6 +48,7 @@ func (n *Network) SetDiscovery(d Discovery) { n.discovery = d }
 type noDiscovery struct{}
 
 func (noDiscovery) DialSource(peer.ID) string       { return "" }
+func (noDiscovery) IsOnlyAnnounced(peer.ID) bool    { return false }
 func (noDiscovery) WasAnnounced(peer.ID) bool       { return false }
 func (noDiscovery) LastAnnounced(peer.ID) time.Time { return time.Time{} }
 

@@ -205,6 +205,7 @@ func (p *programmer) commands() (preparation, examples []string) {
 		case has("go mod "):
 			next = &examples
 		case has("reorg"): // TestReorgIsProvokedAsWritten
+		case listensForPages.MatchString(c.line): // TestGuestsReadOverWebSocketAndTCPWithTheFlagsOfTheManual
 		case has("~/test"), has("dev.json"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
 		default:
 			*next = append(*next, c.line)

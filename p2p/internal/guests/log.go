@@ -12,14 +12,15 @@ import (
 // Log writes what happens to guests. Anybody can connect again and again, so each kind of line has a limit, beyond which
 // it has the level debug. Log is safe for concurrent use.
 type Log struct {
-	visits, refusals, drops limitedLog
+	visits, refusals, drops, slowdowns limitedLog
 }
 
 func newLog(log *slog.Logger) *Log {
 	return &Log{
-		visits:   limitedLog{log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 32)}, // A class can arrive at once.
-		refusals: limitedLog{log: log, lines: rate.NewLimiter(rate.Every(time.Minute), 3)},
-		drops:    limitedLog{log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 10)},
+		visits:    limitedLog{log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 32)}, // A class can arrive at once.
+		refusals:  limitedLog{log: log, lines: rate.NewLimiter(rate.Every(time.Minute), 3)},
+		drops:     limitedLog{log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 10)},
+		slowdowns: limitedLog{log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 10)},
 	}
 }
 
