@@ -63,7 +63,7 @@ type Config struct {
 	// own. It then refuses transactions until one of those peers turns out to be on that chain. A data directory has a mark instead.
 	Provisional bool
 
-	// MaxGuests is how many libp2p programs may read and publish blocks with their library's default settings, and
+	// MaxGuests is how many libp2p programs may read and publish blocks without being nodes, and
 	// 0 admits none. A node has no such guests without ShareGenesis, or if it has members, organisations or a token for reading.
 	MaxGuests int
 
