@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -102,7 +103,11 @@ func (c storedChain) compare(t *testing.T) {
 	n := nodetest.Start(t, c.cfg)
 	defer n.Stop()
 	check(t, n.Verify(t.Context(), nil))
-	server := httptest.NewServer(api.New(n.Node, api.Config{Token: n.APIToken()}))
+	cfg := api.Config{Token: n.APIToken()}
+	if !defaults.Closed(n.Rules().Params) { // Only such a chain needed no token for reading, even with a member list.
+		cfg.Auth = api.AuthOpen
+	}
+	server := httptest.NewServer(api.New(n.Node, cfg))
 	defer server.Close()
 	var breaks []string
 	for path, want := range c.answers {

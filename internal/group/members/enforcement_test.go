@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -74,29 +73,27 @@ func TestEachReasonForWithholdingIsLoggedOnce(t *testing.T) {
 }
 
 func TestExchangeTellsBothSidesWhoEnforcesTheList(t *testing.T) {
-	for _, proto := range []protocol.ID{StateProtocol, Protocol} {
-		for _, takesList := range []bool{true, false} {
-			opener, responder := newHost(t), newHost(t)
-			owner, member := newList(t, "o"), newList(t, "m")
-			if err := errors.Join(owner.Create(), owner.Add(member.cfg.Self), owner.Add(chain.Address(responder.ID().String()))); err != nil {
-				t.Fatal(err)
-			}
-			member.cfg.Trusts = func(peer.ID) bool { return takesList }
-			ofMember, ofOwner := make(chan error, 1), make(chan error, 1)
-			owner.cfg.OnExchange = func(_ network.Conn, failure error) { ofMember <- failure }
-			member.cfg.OnExchange = func(_ network.Conn, failure error) { ofOwner <- failure }
-			responder.SetStreamHandler(proto, member.Serve)
-			if err := opener.Connect(t.Context(), *host.InfoFromHost(responder)); err != nil {
-				t.Fatal(err)
-			}
-			err := owner.send(t.Context(), opener.Network().Conns()[0])
-			isListed := slices.Contains(owner.Withheld(ErrNoList), responder.ID())
-			if (err == nil) != takesList || (<-ofMember == nil) != takesList || (len(ofOwner) == 1) != takesList || isListed == takesList {
-				t.Errorf("%s, the member takes the list: %t; got %v, and it is listed as withheld: %t", proto, takesList, err, isListed)
-			}
-			if got := owner.Withheld(ErrOtherList); len(got) > 0 {
-				t.Errorf("want nobody with another list, got %v", got)
-			}
+	for _, takesList := range []bool{true, false} {
+		opener, responder := newHost(t), newHost(t)
+		owner, member := newList(t, "o"), newList(t, "m")
+		if err := errors.Join(owner.Create(), owner.Add(member.cfg.Self), owner.Add(chain.Address(responder.ID().String()))); err != nil {
+			t.Fatal(err)
+		}
+		member.cfg.Trusts = func(peer.ID) bool { return takesList }
+		ofMember, ofOwner := make(chan error, 1), make(chan error, 1)
+		owner.cfg.OnExchange = func(_ network.Conn, failure error) { ofMember <- failure }
+		member.cfg.OnExchange = func(_ network.Conn, failure error) { ofOwner <- failure }
+		responder.SetStreamHandler(StateProtocol, member.Serve)
+		if err := opener.Connect(t.Context(), *host.InfoFromHost(responder)); err != nil {
+			t.Fatal(err)
+		}
+		err := owner.send(t.Context(), opener.Network().Conns()[0])
+		isListed := slices.Contains(owner.Withheld(ErrNoList), responder.ID())
+		if (err == nil) != takesList || (<-ofMember == nil) != takesList || (len(ofOwner) == 1) != takesList || isListed == takesList {
+			t.Errorf("the member takes the list: %t; got %v, and it is listed as withheld: %t", takesList, err, isListed)
+		}
+		if got := owner.Withheld(ErrOtherList); len(got) > 0 {
+			t.Errorf("want nobody with another list, got %v", got)
 		}
 	}
 }
