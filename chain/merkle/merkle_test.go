@@ -92,13 +92,21 @@ func frontierHashes(kept map[[2]uint64]merkle.Hash, size uint64) []merkle.Hash {
 	return hashes
 }
 
-// checkProofs compares every proof of a tree, made from entries and from kept nodes, with the
+// checkProofs compares every proof of a tree, made from entries, a Tree and kept nodes, with the
 // RFC's. It also checks that changed proofs fail.
 func checkProofs(t *testing.T, kept map[[2]uint64]merkle.Hash, entries [][]byte, root merkle.Hash) {
 	t.Helper()
 	size := uint64(len(entries))
+	var leaves []merkle.Hash
+	for _, entry := range entries {
+		leaves = append(leaves, merkle.LeafHash(entry))
+	}
+	tree := merkle.NewTree(leaves)
 	for i := range entries {
 		want := naivePath(i, entries)
+		if got := tree.AppendProof(nil, uint64(i)); !slices.Equal(got, want) || tree.Root() != root {
+			t.Fatalf("proof of %d in %d from a tree: %x under %x, want %x under %x", i, size, got, tree.Root(), want, root)
+		}
 		got, err := merkle.EntryProof(entries, uint64(i))
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatalf("proof of %d in %d: %x (%v), want %x", i, size, got, err, want)

@@ -57,7 +57,7 @@ type batch struct {
 	items []*item // nil once it is sealed; guarded by aggregator.mu
 
 	done    chan struct{} // closed when the fields below are set
-	tree    tree
+	tree    merkle.Tree
 	receipt []byte // canonical
 	err     error
 }
@@ -77,7 +77,7 @@ func (it *item) size() int { return requestBytes + 2*len(it.leaf) }
 func (it *item) appendTo(out []byte) []byte {
 	out = strconv.AppendInt(append(out, `{"format":"`+record.ItemProof+`","index":`...), int64(it.index), 10)
 	out = append(append(out, `,"leaf":`...), it.leaf...)
-	out = it.batch.tree.appendProof(append(out, `,"proof":`...), uint64(it.index))
+	out = appendProof(append(out, `,"proof":`...), it.batch.tree, uint64(it.index))
 	return append(append(append(out, `,"receipt":`...), it.batch.receipt...), '}')
 }
 
@@ -206,8 +206,8 @@ func (a *aggregator) seal(kind itemKind) (*batch, []merkle.Hash) {
 
 // decide records a sealed batch, and answers its requests.
 func (a *aggregator) decide(ctx context.Context, b *batch, kind itemKind, leaves []merkle.Hash) {
-	b.tree = newTree(leaves)
-	data := record.Batch{Lines: uint64(len(leaves)), Root: b.tree.root()}
+	b.tree = merkle.NewTree(leaves)
+	data := record.Batch{Lines: uint64(len(leaves)), Root: b.tree.Root()}
 	if kind == fileItem {
 		data.Files, data.Lines = data.Lines, 0
 	}

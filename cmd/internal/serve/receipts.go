@@ -3,6 +3,7 @@ package serve
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"math"
 	"strconv"
@@ -138,7 +139,7 @@ func (r *encodedReceipt) appendTo(out []byte) []byte { return append(out, r.whol
 // blockTree is a block with all hashes of its tree of transactions.
 type blockTree struct {
 	*chain.Block
-	tree tree
+	tree merkle.Tree
 }
 
 func newBlockTree(b *chain.Block) *blockTree {
@@ -146,7 +147,7 @@ func newBlockTree(b *chain.Block) *blockTree {
 	for i, tx := range b.Transactions {
 		leaves[i] = merkle.LeafHash(tx.Raw())
 	}
-	return &blockTree{b, newTree(leaves)}
+	return &blockTree{b, merkle.NewTree(leaves)}
 }
 
 // receipt returns the receipt of a transaction, given that of another one of its sender in this block.
@@ -168,8 +169,23 @@ func (r *derivedReceipt) appendTo(out []byte) []byte {
 	out = append(append(out, r.other.start...), r.block.Transactions[r.index].Raw()...)
 	out = strconv.AppendUint(append(out, `,"tx_count":`...), r.block.TxCount, 10)
 	out = strconv.AppendUint(append(out, `,"tx_index":`...), r.index, 10)
-	out = r.block.tree.appendProof(append(out, txProofField...), r.index)
+	out = appendProof(append(out, txProofField...), r.block.tree, r.index)
 	return append(out, r.other.end...)
+}
+
+// appendProof appends the inclusion proof of an entry as a JSON array, lowest sibling first.
+func appendProof(out []byte, tree merkle.Tree, index uint64) []byte {
+	var buffer [20]merkle.Hash // enough for a million entries
+	out = append(out, '[')
+	for i, hash := range tree.AppendProof(buffer[:0], index) {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = append(out, '"')
+		out = hex.AppendEncode(out, hash[:])
+		out = append(out, '"')
+	}
+	return append(out, ']')
 }
 
 // shared runs one fetch for all callers with the same key, and keeps the latest results for a time.
