@@ -31,9 +31,32 @@ type Receipt struct {
 // NewReceipt returns the receipt of transaction index of block b against tip,
 // given the inclusion proof of b's hash in tip's history.
 func NewReceipt(b *Block, index uint64, tip Header, history []merkle.Hash) (*Receipt, error) {
-	path, err := merkle.EntryProof(rawTransactions(b.Transactions), index)
-	if err != nil {
-		return nil, fmt.Errorf("receipt of transaction %d of block %s: %w", index, b.Hash, err)
+	return NewBlockProver(b).Receipt(index, tip, history)
+}
+
+// BlockProver makes the receipts of one block, whose transactions it hashes only once. It is safe for concurrent use.
+type BlockProver struct {
+	block *Block
+	tree  merkle.Tree
+}
+
+// NewBlockProver returns the prover of a block, and keeps the block.
+func NewBlockProver(b *Block) *BlockProver {
+	leaves := make([]merkle.Hash, len(b.Transactions))
+	for i, raw := range rawTransactions(b.Transactions) {
+		leaves[i] = merkle.LeafHash(raw)
+	}
+	return &BlockProver{b, merkle.NewTree(leaves)}
+}
+
+// Block returns the prover's block.
+func (p *BlockProver) Block() *Block { return p.block }
+
+// Receipt is NewReceipt for the prover's block.
+func (p *BlockProver) Receipt(index uint64, tip Header, history []merkle.Hash) (*Receipt, error) {
+	b := p.block
+	if index >= uint64(len(b.Transactions)) {
+		return nil, fmt.Errorf("receipt of transaction %d of block %s: it has only %d", index, b.Hash, len(b.Transactions))
 	}
 	return &Receipt{
 		Header:       b.Header,
@@ -43,7 +66,7 @@ func NewReceipt(b *Block, index uint64, tip Header, history []merkle.Hash) (*Rec
 		Transaction:  *b.Transactions[index],
 		TxCount:      b.TxCount,
 		TxIndex:      index,
-		TxProof:      convert[Hash](path),
+		TxProof:      convert[Hash](p.tree.AppendProof(nil, index)),
 	}, nil
 }
 

@@ -42,10 +42,14 @@ func (r *Reader) ReceiptAt(id chain.Hash, height uint64) (*chain.Receipt, error)
 
 func (r *Reader) receipt(id chain.Hash, chosen *uint64) (receipt *chain.Receipt, err error) {
 	err = r.store.WithSnapshot(func(s store.Snapshot) error {
-		b, at, err := findTransaction(s, id)
+		at, err := s.Transaction(id)
 		if errors.Is(err, store.ErrNotFound) {
 			return fmt.Errorf("transaction %s: %w", id, ErrNotIncluded)
 		}
+		if err != nil {
+			return fmt.Errorf("look for transaction %s: %w", id, err)
+		}
+		prover, err := r.receipts.prover(s, at)
 		if err != nil {
 			return err
 		}
@@ -53,10 +57,10 @@ func (r *Reader) receipt(id chain.Hash, chosen *uint64) (receipt *chain.Receipt,
 		if err != nil {
 			return fmt.Errorf("transaction %s: %w", id, err)
 		}
-		if receipt, err = proveInclusion(s, b, at.Index, height); err != nil {
+		if receipt, err = proveInclusion(s, prover, at.Index, height); err != nil {
 			return err
 		}
-		if receipt.Writer, err = proveWriter(s, b, &receipt.Transaction); err != nil || finality == nil {
+		if receipt.Writer, err = r.proveWriter(s, prover.Block(), &receipt.Transaction); err != nil || finality == nil {
 			return err
 		}
 		receipt.Finality = finality
@@ -104,17 +108,17 @@ func receiptTip(s store.Snapshot, block uint64, chosen *uint64) (uint64, *chain.
 	return *chosen, proof, err
 }
 
-// proveInclusion returns the receipt of a transaction of b against the block at a height.
-func proveInclusion(s store.Snapshot, b *chain.Block, index, height uint64) (*chain.Receipt, error) {
+// proveInclusion returns the receipt of a transaction against the block at a height.
+func proveInclusion(s store.Snapshot, prover *chain.BlockProver, index, height uint64) (*chain.Receipt, error) {
 	tip, err := s.HeaderAt(height)
 	if err != nil {
 		return nil, err
 	}
-	history, err := proveBlock(s, b.Height, tip.Height)
+	history, err := proveBlock(s, prover.Block().Height, tip.Height)
 	if err != nil {
 		return nil, err
 	}
-	return chain.NewReceipt(b, index, tip, history)
+	return prover.Receipt(index, tip, history)
 }
 
 // proveBlock returns the proof of a block in the history of a later one.
@@ -131,26 +135,23 @@ func proveBlock(s store.Snapshot, height, later uint64) ([]merkle.Hash, error) {
 
 // proveWriter returns the proof of the sender's organisation for a transaction of b, or nil if its
 // receipt has none (protocol §12.12).
-func proveWriter(s store.Snapshot, b *chain.Block, t *chain.Transaction) (*chain.WriterProof, error) {
+func (r *Reader) proveWriter(s store.Snapshot, b *chain.Block, t *chain.Transaction) (*chain.WriterProof, error) {
 	w, err := s.Writer(t.From)
 	if err != nil || w.Added == 0 || t.To == chain.SystemAddress {
 		return nil, err
 	}
-	if w.Added == b.Height {
-		return chain.NewWriterProof(b, t.From, nil)
+	proof, err := r.receipts.writerProof(s, w.Added, t.From, b)
+	if err != nil || w.Added == b.Height {
+		return proof, err
 	}
 	history, err := proveBlock(s, w.Added, b.Height)
 	if err != nil {
 		return nil, err
 	}
-	header, err := s.HeaderAt(w.Added)
-	if err == nil {
-		b, err = s.Block(header.Hash)
+	for _, hash := range history {
+		proof.HistoryProof = append(proof.HistoryProof, hash)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("read block %d, which added %s: %w", w.Added, t.From, mustExist(err))
-	}
-	return chain.NewWriterProof(b, t.From, history)
+	return proof, nil
 }
 
 // NeedsBlock reports whether receipts wait for another block, even one without transactions
@@ -173,27 +174,37 @@ func (l *Ledger) NeedsBlock() bool {
 	return false
 }
 
-// blockIndex is a store or its snapshot.
-type blockIndex interface {
-	Transaction(id chain.Hash) (store.Location, error)
+// blockReader is a store or its snapshot.
+type blockReader interface {
 	Block(hash chain.Hash) (*chain.Block, error)
+}
+
+// blockAt returns the block in which the index has found a transaction.
+func blockAt(from blockReader, at store.Location) (*chain.Block, error) {
+	b, err := from.Block(at.Block)
+	if err != nil {
+		return nil, fmt.Errorf("read block %s: %w", at.Block, mustExist(err))
+	}
+	return b, checkLocation(b, at)
+}
+
+// checkLocation returns an error if the index points beyond the transactions of a block.
+func checkLocation(b *chain.Block, at store.Location) error {
+	if at.Index >= uint64(len(b.Transactions)) {
+		return fmt.Errorf("read block %s: %w: it has %d transactions, the index points at number %d", at.Block, store.ErrWrongRow, len(b.Transactions), at.Index)
+	}
+	return nil
 }
 
 // findTransaction returns the block of the best chain that holds a transaction, and where. Its
 // error matches store.ErrNotFound if there is none.
-func findTransaction(from blockIndex, id chain.Hash) (*chain.Block, store.Location, error) {
+func findTransaction(from *store.Store, id chain.Hash) (*chain.Block, store.Location, error) {
 	at, err := from.Transaction(id)
 	if err != nil {
 		return nil, at, fmt.Errorf("look for transaction %s: %w", id, err)
 	}
-	b, err := from.Block(at.Block)
-	if err == nil && at.Index >= uint64(len(b.Transactions)) {
-		err = fmt.Errorf("%w: it has %d transactions, the index points at number %d", store.ErrWrongRow, len(b.Transactions), at.Index)
-	}
-	if err != nil {
-		return nil, at, fmt.Errorf("read block %s: %w", at.Block, mustExist(err))
-	}
-	return b, at, nil
+	b, err := blockAt(from, at)
+	return b, at, err
 }
 
 // mustExist is for the error of reading something that another row refers to. If that is missing, the
