@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 )
 
 // A window of blocks is decoded on all processors while the one before it is
@@ -56,7 +56,7 @@ type ImportResult struct {
 //
 // If a chain with validators had no decision before, the store becomes a copy (store.Finality.IsCopy).
 func (l *Ledger) Import(ctx context.Context, r io.Reader, opts ImportOptions) (sum ImportResult, err error) {
-	d := importer{ledger: l}
+	d := importer{ledger: l, seals: sigbatch.NewSeals(l.rules, 1)}
 	if d.decisions, err = newDecisionReader(l, opts); err != nil {
 		return sum, err
 	}
@@ -99,6 +99,7 @@ type window struct {
 // importer decodes the lines of an import and adds their blocks.
 type importer struct {
 	ledger    *Ledger
+	seals     *sigbatch.Seals
 	decisions *decisionReader
 }
 
@@ -106,17 +107,16 @@ type importer struct {
 func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) error {
 	lines := input.NewScanner(r, layoutFactor*int(d.ledger.rules.Params.MaxBlockBytes))
 	for more := true; more; {
-		var raws [][]byte
-		var numbers []uint64
+		var read []blockLine
 		size := 0
-		for len(raws) < windowBlocks && size < windowBytes {
+		for len(read) < windowBlocks && size < windowBytes {
 			if more = lines.Scan(); !more {
 				break
 			}
-			raws, numbers = append(raws, bytes.Clone(lines.Bytes())), append(numbers, lines.Line())
+			read = append(read, blockLine{number: lines.Line(), raw: bytes.Clone(lines.Bytes())})
 			size += len(lines.Bytes())
 		}
-		w, number := d.decodeWindow(raws, numbers), lines.Line()
+		w, number := d.decodeWindow(read), lines.Line()
 		switch err := lines.Err(); {
 		case w.err != nil:
 			more = false
@@ -132,54 +132,6 @@ func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) erro
 		}
 	}
 	return nil
-}
-
-// decodeWindow decodes lines on all processors, with their signatures checked.
-func (d importer) decodeWindow(raws [][]byte, numbers []uint64) *window {
-	blocks, errs := make([]*chain.Block, len(raws)), make([]error, len(raws))
-	var g errgroup.Group
-	g.SetLimit(runtime.GOMAXPROCS(0))
-	for i, raw := range raws {
-		g.Go(func() error {
-			blocks[i], errs[i] = d.decodeLine(raw)
-			return nil
-		})
-	}
-	_ = g.Wait() // each line has its own error
-	w := &window{}
-	for i, b := range blocks {
-		line := numbers[i]
-		switch {
-		case errs[i] != nil:
-			w.err = fmt.Errorf("line %d: %w", line, errs[i])
-			return w
-		case b == nil:
-			w.known++
-		default:
-			w.blocks, w.lines = append(w.blocks, b), append(w.lines, line)
-		}
-	}
-	return w
-}
-
-// decodeLine returns the block of a line, or nil if it is stored already.
-func (d importer) decodeLine(raw []byte) (*chain.Block, error) {
-	b, err := d.ledger.rules.DecodeBlock(raw)
-	if err != nil {
-		if clean, notJSON := input.JSON(raw); notJSON == nil {
-			b, err = d.ledger.rules.DecodeBlock(clean)
-		}
-	}
-	if rule := new(chain.RuleError); errors.As(err, &rule) && rule.Rule == chain.RuleHeight {
-		return nil, fmt.Errorf("block 0 is of another chain than %s, choose that chain's genesis file and another directory: %w", d.ledger.rules.Genesis().Hash, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if here, err := d.ledger.store.Has(b.Hash); here || err != nil {
-		return nil, err
-	}
-	return b, d.ledger.rules.VerifyTransactions(b.Transactions)
 }
 
 // addWindow adds a window's blocks, and the decisions on them. While writes are paused, it waits.
@@ -211,8 +163,13 @@ func (d importer) addRest(ctx context.Context, w *window) error {
 		if err := d.markCopy(); err != nil {
 			return err
 		}
-		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, d.decisions.upToNext(w.blocks)...)
+		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, d.decisions.nextBatch(w.blocks)...)
 		w.blocks, w.lines = w.blocks[n:], w.lines[n:]
+		if err != nil && len(w.lines) > 0 { // The blocks before the refused one stay, and so does their finality.
+			if err := d.decisions.applyDue(ctx); err != nil {
+				return err
+			}
+		}
 		switch {
 		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 )
 
 // maxDecisionBytes limits a line. A handover between two full sets of validators has 26 kB.
@@ -33,8 +34,20 @@ type decisionReader struct {
 	lines   *input.Scanner       // nil if the export has no finality
 	seq     uint64               // of the last decision read
 	next    *chain.Handover      // verified, and waits for its block; nil at the end
+	line    uint64               // of next, or where the reading has ended
+	ahead   []decisionLine       // follow next; only the last one can be a handover or have an error
 	held    []*chain.Certificate // verified, no handovers, and their blocks are stored
 }
+
+// decisionLine is a verified decision, or the reason why a line has none.
+type decisionLine struct {
+	number   uint64
+	decision chain.Handover
+	err      error // io.EOF after the last line
+}
+
+// isHandover reports whether a decision names the validators after it, as a recovery does too.
+func isHandover(d *chain.Handover) bool { return d.After().Validators != nil }
 
 func newDecisionReader(l *Ledger, opts ImportOptions) (*decisionReader, error) {
 	r := &decisionReader{ledger: l, trusted: slices.Clone(opts.Recoveries)}
@@ -46,7 +59,9 @@ func newDecisionReader(l *Ledger, opts ImportOptions) (*decisionReader, error) {
 	}
 	r.lines = input.NewScanner(opts.Finality, layoutFactor*maxDecisionBytes)
 	var header finalityHeader
-	switch err, genesis := r.decode(&header), l.rules.Genesis().Hash; {
+	err := r.decode(&header)
+	r.line = r.lines.Line()
+	switch genesis := l.rules.Genesis().Hash; {
 	case err != nil:
 		return nil, r.atLine(fmt.Errorf("not a file that lp2pnode chain export wrote: %w", err))
 	case header.Finality != finalityVersion:
@@ -61,7 +76,7 @@ func (r *decisionReader) atLine(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("finality, line %d: %w", r.lines.Line(), err)
+	return fmt.Errorf("finality, line %d: %w", r.line, err)
 }
 
 // decode reads a line. It returns io.EOF after the last one.
@@ -75,35 +90,65 @@ func (r *decisionReader) decode(v any) error {
 	return nil
 }
 
-// advance reads the next decision.
+// advance takes the next decision.
 func (r *decisionReader) advance() error {
+	if len(r.ahead) == 0 {
+		r.readAhead()
+	}
+	first := r.ahead[0]
+	r.ahead = r.ahead[1:]
+	r.line = first.number
 	r.next = nil
-	var d chain.Handover
-	if err := r.decode(&d); errors.Is(err, io.EOF) {
+	if errors.Is(first.err, io.EOF) {
 		return nil
-	} else if err != nil {
-		return err
 	}
-	if err := r.verify(&d); err != nil {
-		return err
+	if first.err != nil {
+		return first.err
 	}
-	final, at := r.ledger.Final(), d.Block()
-	if r.seq = d.After().Seq; r.seq <= final.Seq {
+	final, at := r.ledger.Final(), first.decision.Block()
+	if seq := first.decision.After().Seq; seq <= final.Seq {
 		if on, err := r.ledger.store.OnBestChain(at); err != nil || !on || at.Height > final.Height {
-			return cmp.Or(err, fmt.Errorf("decision %d is for block %d %s, which is not final here: ask who made this file", r.seq, at.Height, at.Hash))
+			return cmp.Or(err, fmt.Errorf("decision %d is for block %d %s, which is not final here: ask who made this file", seq, at.Height, at.Hash))
 		}
 	}
-	r.next = &d
+	r.next = &first.decision
 	return nil
 }
 
-// verify checks everything of a decision that needs neither its block nor the operator's trust.
-func (r *decisionReader) verify(d *chain.Handover) error {
-	if d.Certificate == nil && d.Recovery == nil || d.After().Seq <= r.seq {
-		return chain.Invalid(chain.RuleForm, fmt.Sprintf("a certificate or recovery with a seq above %d", r.seq), "none")
+// readAhead fills r.ahead with at least one line, and checks the signatures of its certificates together. It stops after
+// a handover, because the ledger knows who makes the next decision only once that is applied.
+func (r *decisionReader) readAhead() {
+	var unchecked []sigbatch.Decision
+	for size := 0; len(r.ahead) < maxHeld && size < windowBytes; size += len(r.lines.Bytes()) {
+		var line decisionLine
+		var voters chain.Validators
+		line.err = r.decode(&line.decision)
+		line.number = r.lines.Line()
+		if line.err == nil {
+			voters, line.err = r.verify(&line.decision)
+		}
+		r.ahead = append(r.ahead, line)
+		if voters == nil {
+			break
+		}
+		unchecked = append(unchecked, sigbatch.Decision{Certificate: line.decision.Certificate, Voters: voters})
 	}
+	valid, err := sigbatch.CheckDecisions(r.ledger.rules.Genesis().Hash, unchecked)
+	if err != nil {
+		r.ahead = r.ahead[:valid+1]
+		r.ahead[valid].err = err
+	}
+}
+
+// verify checks everything of a decision that needs neither its block nor the operator's trust, with one exception. For
+// a certificate that is no handover, it returns the validators whose signatures the caller has to check.
+func (r *decisionReader) verify(d *chain.Handover) (voters chain.Validators, err error) {
+	if d.Certificate == nil && d.Recovery == nil || d.After().Seq <= r.seq {
+		return nil, chain.Invalid(chain.RuleForm, fmt.Sprintf("a certificate or recovery with a seq above %d", r.seq), "none")
+	}
+	r.seq = d.After().Seq
 	genesis := r.ledger.rules.Genesis().Hash
-	from, err := r.ledger.store.Finality().ProofStart(d.After().Seq)
+	from, err := r.ledger.store.Finality().ProofStart(r.seq)
 	switch {
 	case err != nil:
 	case len(from.Validators) == 0:
@@ -111,22 +156,11 @@ func (r *decisionReader) verify(d *chain.Handover) error {
 	case d.Recovery != nil:
 		_, err = d.Verify(genesis, from, d.Recovery.Hash())
 	case d.Validators == nil && d.Certificate.Next == from.Validators.Hash():
-		err = d.Certificate.Verify(genesis, from.Validators)
+		return from.Validators, nil
 	default:
 		_, err = d.Verify(genesis, from)
 	}
-	return err
-}
-
-// upToNext returns the blocks up to that of the next decision. After a recovery, the blocks
-// above it are valid only once it is applied.
-func (r *decisionReader) upToNext(blocks []*chain.Block) []*chain.Block {
-	for i, b := range blocks {
-		if r.next != nil && b.Hash == r.next.Block().Hash {
-			return blocks[:i+1]
-		}
-	}
-	return blocks
+	return nil, err
 }
 
 // applyDue applies decisions as far as their blocks are stored.
@@ -148,14 +182,17 @@ func (r *decisionReader) applyDue(ctx context.Context) (err error) {
 }
 
 func (r *decisionReader) apply(ctx context.Context, d *chain.Handover) error {
-	handover := d.After().Validators != nil
-	if handover || len(r.held) == maxHeld {
+	continues, err := r.continuesHeld(d.Block())
+	if err != nil {
+		return err
+	}
+	if isHandover(d) || !continues || len(r.held) == maxHeld {
 		if err := r.storeHeld(ctx); err != nil {
 			return err
 		}
 	}
 	switch {
-	case !handover:
+	case !isHandover(d):
 		r.held = append(r.held, d.Certificate)
 		return nil
 	case d.After().Seq <= r.ledger.Final().Seq:
@@ -164,6 +201,20 @@ func (r *decisionReader) apply(ctx context.Context, d *chain.Handover) error {
 		return r.ledger.Finality().Finalize(*d)
 	}
 	return r.adopt(d.Recovery)
+}
+
+// continuesHeld reports whether a block and that of the last held certificate are on the best chain, the block above the
+// other. Only then does making it final imply the held decisions. Otherwise it could hide a conflict with them.
+func (r *decisionReader) continuesHeld(c chain.Cursor) (bool, error) {
+	if len(r.held) == 0 {
+		return false, nil
+	}
+	last := r.held[len(r.held)-1]
+	on, err := r.ledger.store.OnBestChain(chain.Cursor{Height: last.Height, Hash: last.Block})
+	if err != nil || !on || c.Height <= last.Height {
+		return false, err
+	}
+	return r.ledger.store.OnBestChain(c)
 }
 
 // adopt adopts a recovery of the export, if the operator trusts it.

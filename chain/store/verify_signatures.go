@@ -9,12 +9,8 @@ import (
 
 // A replay checks each signature once, and those of small blocks together.
 
-const (
-	// ownSumFrom is from how many transactions on a block's signatures are checked while it is loaded, on any processor.
-	ownSumFrom = 32
-	// sumBytes limits the blocks that wait for a common check.
-	sumBytes = 256 << 10
-)
+// ownSumFrom is from how many transactions on a block's signatures are checked while it is loaded, on any processor.
+const ownSumFrom = 32
 
 // withoutSignatures returns a view that does not check the signatures of headers. It is no view of the live database,
 // so that these headers stay out of its cache.
@@ -44,7 +40,7 @@ func (r *replay) loadSigned(yield func(loaded) bool) {
 			blocks++
 			bytes += len(b.Block.Raw())
 		}
-		isEnough := blocks >= sigbatch.Size || bytes >= sumBytes || at.err != nil
+		isEnough := blocks >= sigbatch.Size || bytes >= sigbatch.Bytes || at.err != nil
 		if isEnough && !release() {
 			return
 		}

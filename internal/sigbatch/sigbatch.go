@@ -14,6 +14,9 @@ import (
 // Size is about how many signatures are worth collecting. Larger sums gain little.
 const Size = 256
 
+// Bytes is about how many bytes of blocks are worth collecting for one check.
+const Bytes = 256 << 10
+
 // usualSigners is for how many validators a sum reserves memory.
 const usualSigners = 16
 
