@@ -165,19 +165,20 @@ func (d importer) addRest(ctx context.Context, w *window) error {
 		}
 		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, d.decisions.nextBatch(w.blocks)...)
 		w.blocks, w.lines = w.blocks[n:], w.lines[n:]
-		if err != nil && len(w.lines) > 0 { // The blocks before the refused one stay, and so does their finality.
-			if err := d.decisions.applyDue(ctx); err != nil {
-				return err
-			}
+		if err == nil {
+			continue
 		}
-		switch {
-		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
+		if len(w.lines) == 0 { // The blocks are valid, but a decision on them is not.
 			return err
-		case errors.Is(err, chain.ErrUnknownParent):
-			return fmt.Errorf("line %d: %w: %s", w.lines[0], err, describeGap(w.blocks[0].Height, d.ledger.Tip().Tip.Height))
-		case err != nil:
-			return fmt.Errorf("line %d: %w", w.lines[0], err)
 		}
+		// The blocks before the refused one stay, so they get their decisions.
+		if err := d.decisions.applyDue(ctx); err != nil {
+			return err
+		}
+		if errors.Is(err, chain.ErrUnknownParent) {
+			return fmt.Errorf("line %d: %w: %s", w.lines[0], err, describeGap(w.blocks[0].Height, d.ledger.Tip().Tip.Height))
+		}
+		return fmt.Errorf("line %d: %w", w.lines[0], err)
 	}
 }
 

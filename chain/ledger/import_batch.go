@@ -20,11 +20,8 @@ func (r *decisionReader) nextBatch(blocks []*chain.Block) []*chain.Block {
 	if end == 0 {
 		return blocks
 	}
-	if isHandover(r.next) {
-		return blocks[:end]
-	}
 	plain := r.ledger.countPlain(blocks)
-	for _, later := range r.ahead {
+	for _, later := range r.ahead { // It is empty after a handover.
 		if end >= plain || later.err != nil || isHandover(&later.decision) {
 			break
 		}

@@ -75,6 +75,15 @@ func TestImportChecksEveryRuleAndResumes(t *testing.T) {
 	}
 }
 
+func TestImportSaysWhatIsWrongWithALineThatIsNoJSON(t *testing.T) {
+	w := newWorld(t)
+	const line = `{"data":wrong}`
+	_, want := w.rules.DecodeBlock([]byte(line))
+	if _, _, err := w.importText(line); fmt.Sprint(err) != fmt.Sprint("line 1: ", want) {
+		t.Errorf("want %v, got %v", want, err)
+	}
+}
+
 func TestImportNamesAGap(t *testing.T) {
 	w := newWorld(t)
 	w.draw("g─a─b─c─d─e\n└─x─y─z", nil)
