@@ -93,6 +93,28 @@ func TestRuleForLinksAppliesToAStoredSideBranch(t *testing.T) {
 	}
 }
 
+func TestPanicAtAStoredSideBlockIsLoggedAndHidesNoRefusal(t *testing.T) {
+	for second, want := range map[string]string{"y": "g x y z", "w": "g a b"} {
+		w := newWorld(t)
+		w.draw("g─a─b\n└─x─"+second+"─z", nil)
+		if err := w.gossip("a", "b", "x", second); err != nil {
+			t.Fatal(err)
+		}
+		log := w.reopenWith(ledger.Config{CheckHeader: func(h chain.Header) error {
+			switch h.Data {
+			case "x":
+				panic("a bug of the program")
+			case "w":
+				return errors.New("a bad note")
+			}
+			return nil
+		}})
+		if _, err := w.fetch("z"); w.best() != want || !strings.Contains(log.String(), "a bug of the program") {
+			t.Errorf("want the chain %s and the panic in the log, got %s, %v and %s", want, w.best(), err, log)
+		}
+	}
+}
+
 func TestFirstPanicOfTheRulesForAHeaderCountsUnlessOneRefuses(t *testing.T) {
 	accept := func() error { return nil }
 	refuse := func() error { return errors.New("a bad note") }

@@ -79,7 +79,9 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 	parent := &at.Tip
 	for i, hash := range branch {
 		b := blocks[i]
-		if find(staged, hash) == nil { // A plain node or an earlier version of the program may have stored it.
+		// A plain node or an earlier version of the program may have stored the block. Only a refusal counts against it, as
+		// on the stored best chain. A panic keeps only new blocks out, and would otherwise hold up a decision of the validators.
+		if find(staged, hash) == nil {
 			if err := l.own.checkBlock(parent, b); errors.Is(err, chain.ErrInvalid) {
 				return batch, accounts, &branchError{branch[i:], err}
 			}
