@@ -68,10 +68,12 @@ func TestBookForgetsAPeerThatTurnsOutToBeAReader(t *testing.T) {
 func TestAnnouncedProgramIsNotMissedOnceItHasLeft(t *testing.T) {
 	for name, row := range map[string]struct {
 		isProgram, dialsFirst bool
+		announcesAfter        time.Duration
 	}{
-		"a node":                     {},
-		"a program":                  {isProgram: true},
-		"a program that dials first": {isProgram: true, dialsFirst: true},
+		"a node":                           {},
+		"a program":                        {isProgram: true},
+		"a program that dials first":       {isProgram: true, dialsFirst: true},
+		"a program that is announced late": {isProgram: true, dialsFirst: true, announcesAfter: time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			net, hosts := mesh(t, 2)
@@ -93,6 +95,7 @@ func TestAnnouncedProgramIsNotMissedOnceItHasLeft(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			time.Sleep(row.announcesAfter)
 			announce(2)
 			if err := errors.Join(net.UnlinkPeers(own.ID(), other.ID()), net.DisconnectPeers(own.ID(), other.ID())); err != nil {
 				t.Fatal(err)
