@@ -240,6 +240,7 @@ func (p *program) useAuthority() {
 	output(p.t, exec.Command("cp", "-Rp", p.dir+"/authority/node", p.dir+"/voting"))
 	p.run("validator recover authority/recovery.json --data-dir authority/node")
 	n = p.start("authority/node")
+	p.env = []string{"LP2P_RECOVERY=" + recovery}
 	record := n.writeFinalReceipt("authority/recovered.json")
 	p.keepOutput("verify", "authority/recovered.json --file report.txt", genesis, "--recovery", recovery)
 	n.awaitFinal()
