@@ -23,7 +23,7 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// These tests check what libp2p does without promising it. CONTRIBUTING.md lists the code that relies on it.
+// These tests check what libp2p does without promising it. docs/dependencies.md lists the code that relies on it.
 
 func hostWithOptions(t *testing.T, options ...libp2p.Option) host.Host {
 	t.Helper()

@@ -10,36 +10,14 @@ import (
 	"unicode"
 )
 
-// codeSpans returns what architecture.md has between backticks, outside its blocks of code.
-func codeSpans(t *testing.T) map[string]bool {
-	t.Helper()
-	page, err := os.ReadFile("architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	prose := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(string(page), "")
+// codeSpans returns what a page has between backticks, outside its blocks of code.
+func codeSpans(page string) map[string]bool {
+	prose := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page, "")
 	spans := map[string]bool{}
 	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(prose, -1) {
 		spans[m[1]] = true
 	}
 	return spans
-}
-
-func TestArchitectureExplainsEachLibrary(t *testing.T) {
-	goMod, err := os.ReadFile("../go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	direct := regexp.MustCompile(`(?m)^\t(\S+) v\S+\r?$`).FindAllStringSubmatch(string(goMod), -1)
-	if len(direct) < 10 {
-		t.Fatalf("found only %q in go.mod", direct)
-	}
-	spans := codeSpans(t)
-	for _, m := range direct {
-		if !spans[m[1]] {
-			t.Errorf("the section Libraries of docs/architecture.md does not say why we use %s", m[1])
-		}
-	}
 }
 
 func TestArchitectureNamesExistingCode(t *testing.T) {
@@ -49,14 +27,14 @@ func TestArchitectureNamesExistingCode(t *testing.T) {
 	file := regexp.MustCompile(`\.(go|md)$`)
 	words := wordsOfSource(t)
 	checked := 0
-	for span := range codeSpans(t) {
+	for span := range codeSpans(readPage(t, "architecture.md") + librariesSection(t)) {
 		if path.MatchString(span) {
 			checked++
 			if _, err := os.Stat(filepath.Join("..", span)); err != nil {
-				t.Errorf("docs/architecture.md names %s: %v", span, err)
+				t.Errorf("architecture.md or dependencies.md names %s: %v", span, err)
 			}
 		} else if m := name.FindStringSubmatch(span); m != nil && !file.MatchString(span) && !words[m[1]+m[2]] {
-			t.Errorf("docs/architecture.md names %s, which is in no source file", span)
+			t.Errorf("architecture.md or dependencies.md names %s, which is in no source file", span)
 		}
 	}
 	if checked < 17 {

@@ -21,7 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
 )
 
-// These tests check what libp2p and GossipSub do without promising it. CONTRIBUTING.md lists the code that relies on it.
+// These tests check what libp2p and GossipSub do without promising it. docs/dependencies.md lists the code that relies on it.
 
 func TestHostHasTheMethodsThatItsInterfaceLacks(t *testing.T) {
 	for _, reach := range []bool{false, true} {

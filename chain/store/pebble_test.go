@@ -20,7 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
-// These tests check what Pebble does without promising it. CONTRIBUTING.md lists the code that relies on it.
+// These tests check what Pebble does without promising it. docs/dependencies.md lists the code that relies on it.
 
 // Package pebbledb chooses the checks of a file by its name, so a file of a new kind would have none.
 func TestPebbleWritesOnlyKnownKindsOfFiles(t *testing.T) {

@@ -27,7 +27,8 @@ var manualPages = map[string]string{
 	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
 	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "repair", "ban": "threat-model",
 	"pool": "mempool", "lab": "classroom", "explain": "errors",
-	"run": "first-network", "miner": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
+	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
+	"miner": "mining", "send": "mining", "account": "mining", "forks": "mining",
 }
 
 // addSections adds the commands to root, under the headings and in the order of lp2pnode help all.
@@ -45,12 +46,13 @@ func addSections(c *cli, root *cobra.Command) {
 			listed = append(listed, cmd)
 		}
 	}
-	section("Keep records", newRecord, newVerify, newFind, newRecords, newHistory, newWithdraw, newReceipt, newServe, newCheckpoint, newKey, newOpen)
-	section("Run a ledger", newFound, newJoin, newRun, newStatus, newDoctor, newInvite, newMember, newToken)
+	section("Run a network", newRun, newJoin, newStatus, newPeers, newOpen, newDoctor)
+	section("Coins, mining and forks", newMiner, newAccount, newSend, newForks, newLab)
+	section("Look inside", newBlocks, newBlock, newTx, newPool, newWatch)
+	section("Keep records", newRecord, newVerify, newFind, newRecords, newHistory, newWithdraw, newReceipt, newServe, newCheckpoint, newKey)
+	section("Share a ledger", newFound, newInvite, newMember, newToken)
 	section("Organisations and validators", newWriter, newApprove, newExpel, newOrganisation, newValidator)
 	section("Maintain", newConfig, newGenesis, newBackup, newRestore, newChain, newBan)
-	section("Look inside", newTx, newBlock, newBlocks, newWatch, newPool, newPeers)
-	section("Coins, mining and forks", newAccount, newSend, newMiner, newForks, newLab)
 	section("Help", newExplain, newVersion)
 
 	h := &helper{cli: c, root: root, listed: listed}

@@ -16,7 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
-func TestHelpOfAllShowsRecordsFirstAndCoinsApart(t *testing.T) {
+func TestHelpOfAllShowsTheNetworkFirstAndCoinsApart(t *testing.T) {
 	_, help, _ := execute(t, nil, "help", "all")
 	parts := strings.Split(help, "\n\n")
 	coins := regexp.MustCompile(`(?i)\b(coins?|units|balance|rewards?|fees?|mine[rs]?|mining|forks?|branch(es)?)\b`)
@@ -28,8 +28,8 @@ func TestHelpOfAllShowsRecordsFirstAndCoinsApart(t *testing.T) {
 		} else if word := coins.FindString(part); word != "" {
 			t.Errorf("the part %q has the word %q", heading, word)
 		}
-		if heading == "Usage:" && !regexp.MustCompile(`^Keep records:\n  record .*\n  verify `).MatchString(parts[i+1]) {
-			t.Errorf("want record and verify first, got %s", parts[i+1])
+		if heading == "Usage:" && !regexp.MustCompile(`^Run a network:\n  run .*\n  join `).MatchString(parts[i+1]) {
+			t.Errorf("want run and join first, got %s", parts[i+1])
 		}
 	}
 	if len(own) > 0 {

@@ -76,7 +76,7 @@ func startConsortium(t *testing.T) (*manual, []*organisation) {
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{}, typed: map[string]bool{}}
 	all := []*organisation{m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")}
 	north := all[0]
-	north.says(m.line("by-hand", "genesis new")+" --interval 100ms", 0, "organisations write: east, north, south, west")
+	north.says(m.line("by-hand", "genesis new union")+" --interval 100ms", 0, "organisations write: east, north, south, west")
 	north.starts("by-hand", "--name north")
 	for i, name := range []string{"east", "south", "west"} {
 		all[i+1].starts("by-hand", "--name south", "--name", name)

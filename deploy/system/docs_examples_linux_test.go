@@ -9,11 +9,12 @@ import (
 )
 
 // readings are the pages that TestDocumentedCommands follows. The examples of a later page go
-// on with the chain of the first.
+// on with the chain of the first. A heading after # selects one section of a page.
 var readings = [][]string{
-	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/repair.md", "docs/monitoring.md"},
+	{"docs/install.md", "docs/by-hand.md#A mined chain", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/repair.md", "docs/monitoring.md"},
+	{"docs/mining.md"},
 	{"docs/classroom.md"},
-	{"docs/by-hand.md", "docs/directories.md"},
+	{"docs/by-hand.md#A permissioned ledger", "docs/directories.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},

@@ -28,7 +28,8 @@ func TestDocumentedCommands(t *testing.T) {
 		return
 	}
 	for _, pages := range readings {
-		t.Run(filepath.Base(pages[0]), func(t *testing.T) {
+		first, _, _ := strings.Cut(pages[0], "#")
+		t.Run(filepath.Base(first), func(t *testing.T) {
 			r, ran := newReader(t), 0
 			for _, page := range pages {
 				ran += r.follow(page)
@@ -49,8 +50,15 @@ func TestEachPageWithACommandIsFollowed(t *testing.T) {
 	followed := slices.Concat(slices.Concat(readings...), firstHour, procedures, toolPages, []string{developPage, httpAPIPage, applicationsPage, "docs/gateway.md"}) // TestManualRecordsAnItem has the last
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
+		var inSections []documentedCommand
+		for _, section := range followed {
+			if strings.HasPrefix(section, page+"#") {
+				inSections = append(inSections, documentedCommands(t, section)...)
+			}
+		}
 		for _, c := range documentedCommands(t, page) {
-			if (c.fenced || strings.HasPrefix(c.line, "lp2pnode")) && !notRun.MatchString(c.line) && !slices.Contains(followed, page) {
+			isRun := slices.Contains(followed, page) || slices.Contains(inSections, c)
+			if (c.fenced || strings.HasPrefix(c.line, "lp2pnode")) && !notRun.MatchString(c.line) && !isRun {
 				t.Errorf("%s: no test runs %q (add the page to readings in docs_examples_linux_test.go)", page, c.line)
 			}
 		}
@@ -63,14 +71,22 @@ type documentedCommand struct {
 	fenced bool
 }
 
-// documentedCommands returns the commands of a page in their order.
+// documentedCommands returns the commands of a page, or of its section PAGE#HEADING, in their order.
 func documentedCommands(t *testing.T, page string) (commands []documentedCommand) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("../..", page))
+	path, heading, _ := strings.Cut(page, "#")
+	raw, err := os.ReadFile(filepath.Join("../..", path))
 	if err != nil {
 		t.Fatal(err)
 	}
 	text, _, _ := strings.Cut(string(raw), "\n## Layout")
+	if heading != "" {
+		_, section, found := strings.Cut(text, "\n## "+heading+"\n")
+		if !found {
+			t.Fatalf("%s has no section %q", path, heading)
+		}
+		text, _, _ = strings.Cut(section, "\n## ")
+	}
 	comment := regexp.MustCompile(`(^|\s+)# .*$`)
 	fence := "" // the line that began it
 	for line := range strings.Lines(text) {

@@ -152,7 +152,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	t.Parallel() // it mostly waits
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{"our-lab": "union"}, typed: map[string]bool{}}
 	north, east, south, west := m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")
-	north.types("by-hand", "genesis new")
+	north.types("by-hand", "genesis new union")
 	west.starts("networks", "--members-only") // the owner
 	for _, o := range []*organisation{north, east, south} {
 		o.starts("networks", "--members-only", "--bootstrap", west.listen)

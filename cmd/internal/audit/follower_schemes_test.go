@@ -170,7 +170,7 @@ type rotation struct {
 	interval        time.Duration
 	packsLater      bool   // A closed file is compressed only after the first lines of the next one.
 	packsPartsLater bool   // the same, but only for a file that was renamed
-	limit           string // the case in docs/limits.md that excuses its faults, or ""
+	limit           string // the case in docs/logs.md that excuses its faults, or ""
 
 	limitsOnlyAudits bool // The follower has to be faultless all the same.
 }

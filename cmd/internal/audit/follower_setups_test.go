@@ -29,7 +29,7 @@ const (
 	hourly     = time.Hour
 )
 
-// The cases of docs/limits.md that excuse a setup.
+// The cases of docs/logs.md that excuse a setup.
 const (
 	limitOfCounter       = "renames a dated file to a rising counter and does not compress it"
 	limitOfUnrelatedName = "the running file's name is unrelated to the dated ones"
@@ -236,10 +236,10 @@ func TestOrdinarySetupsGoThroughRotationsAndAnOutage(t *testing.T) {
 }
 
 func TestTheManualStatesTheLimitOfEachExcusedSetup(t *testing.T) {
-	limits := strings.Join(strings.Fields(string(must(fs.ReadFile(docs.Pages(), "limits.md")))), " ")
+	limits := strings.Join(strings.Fields(string(must(fs.ReadFile(docs.Pages(), "logs.md")))), " ")
 	for _, s := range ordinarySetups {
 		if s.limit != "" && !strings.Contains(limits, s.limit) {
-			t.Errorf("%s: docs/limits.md has no case %q", s.name, s.limit)
+			t.Errorf("%s: docs/logs.md has no case %q", s.name, s.limit)
 		}
 	}
 }

@@ -161,7 +161,7 @@ func (s *followed) rotate() {
 	s.skipped += s.scheme.interval
 	s.scheme.rotate(s.disk)
 	s.retain(s.keep)
-	// The heading stands alone for long enough to be seen. By docs/limits.md, the removal of such a file may go unnoticed.
+	// The heading stands alone for long enough to be seen. By docs/logs.md, the removal of such a file may go unnoticed.
 	if s.headers && s.scheme.isOrdinarySetup() && s.keep == keepAll {
 		s.append(s.present(), header)
 		logtest.Pass(8 * time.Second)

@@ -44,7 +44,7 @@ func behindCodes() string {
 			codes = append(codes, code)
 		}
 	}
-	return "The codes are " + strings.Join(codes[1:], ", ") + " and " + codes[0] + ".\n"
+	return "The values of `behind_code` are " + strings.Join(codes[1:], ", ") + " and " + codes[0] + ".\n"
 }
 
 func TestManualHasTheTable(t *testing.T) {
