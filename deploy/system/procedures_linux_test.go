@@ -131,6 +131,18 @@ func allVote(count int, voters ...*organisation) (v *client.Validators) {
 	return v
 }
 
+// namesRecovery exports the hash of the node's recovery to the organisation's later commands, as recovery.md says.
+func (o *organisation) namesRecovery() {
+	o.t.Helper()
+	s, err := o.api().Status(o.t.Context())
+	if err != nil || len(s.Recoveries) != 1 {
+		o.t.Fatalf("want one recovery, got %+v, %v", s, err)
+	}
+	o.manual.values["HASH"] = s.Recoveries[0].String()
+	variable := strings.TrimPrefix(o.manual.line("recovery", "^export LP2P_RECOVERY="), "export ")
+	o.env = slices.Insert(o.env, 0, variable) // The method api reads the last one.
+}
+
 // wakeChain gives a resting chain a record, at most one a second. Otherwise the next vote would
 // come with the heartbeat.
 func (o *organisation) wakeChain() {
@@ -204,6 +216,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 		o.stop()
 		o.types("recovery", "recovery.json --data-dir")
 		o.starts("validators", "^lp2pnode --data-dir")
+		o.namesRecovery()
 	}
 	allVote(2, north, east)
 
