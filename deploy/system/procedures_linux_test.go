@@ -121,7 +121,8 @@ func allVote(count int, voters ...*organisation) (v *client.Validators) {
 	for _, o := range voters {
 		v = o.awaits("a vote and a new final block", func(v *client.Validators) bool {
 			voted := slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Own && one.LastVote.After(since) })
-			done := voted && len(v.Validators) == count && v.Decision > decision
+			// A restored validator may see one of its earlier votes while it is still silent.
+			done := voted && v.Silent == "" && len(v.Validators) == count && v.Decision > decision
 			if !done {
 				voters[0].wakeChain()
 			}
