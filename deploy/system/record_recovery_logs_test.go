@@ -71,7 +71,7 @@ func startChainWithBackup(t *testing.T) *losingChain {
 	return v
 }
 
-func TestPipeThatRunsThroughARecoveryEndsWithAValidReceipt(t *testing.T) {
+func TestPipeThatRunsThroughARecoveryLosesNoLine(t *testing.T) {
 	v := startChainWithBackup(t)
 	logs := map[string]*runningLog{"idle": v.startLog(t, "idle"), "busy": v.startLog(t, "busy")}
 	for _, line := range []string{"one", "two"} {
@@ -86,11 +86,13 @@ func TestPipeThatRunsThroughARecoveryEndsWithAValidReceipt(t *testing.T) {
 	v.restoreAndRecover(t)
 	v.sh(t, "", "lp2pnode record --text after --wait")
 	for name, l := range logs {
-		if err := errors.Join(l.input.Close(), l.Wait()); err != nil {
-			t.Fatal(err)
+		err := errors.Join(l.input.Close(), l.Wait())
+		if said := fmt.Sprint(l.Stderr); !strings.Contains(said, v.recovery) || err == nil {
+			t.Errorf("want %s to fail and name the recovery, got %v and %s", name, err, said)
 		}
-		v.sh(t, name, "lp2pnode verify r.jsonl --current --subject "+name)
+		v.sh(t, name, "lp2pnode record --lines --receipt r.jsonl --subject "+name+" </dev/null; lp2pnode verify r.jsonl --current --subject "+name)
 	}
+	v.sh(t, "busy", "printf 'one\\ntwo\\nthree\\n' >log; lp2pnode verify r.jsonl --file log")
 }
 
 func TestFollowerRenewsItsSeriesAfterARecovery(t *testing.T) {
@@ -111,7 +113,12 @@ func TestFollowerRenewsItsSeriesAfterARecovery(t *testing.T) {
 	v.sh(t, "busy", "echo four >>logs/app.log")
 	logs["busy"].awaitAfter(t, "four", "root")
 	v.restoreAndRecover(t)
-	logs["stopped"] = follow("stopped")
+	for name, l := range logs {
+		if name != "stopped" {
+			_ = errors.Join(l.Process.Signal(syscall.SIGTERM), l.Wait()) // It refuses the recovered node, so it may fail.
+		}
+		logs[name] = follow(name)
+	}
 	for name, l := range logs {
 		nodetest.Await(t, "a valid receipt of "+name, func() bool { return v.shell(t, name, "lp2pnode verify r.jsonl").Run() == nil })
 		l.stop(t)

@@ -63,6 +63,7 @@ var repeatables = []repeatable{
 type losingChain struct {
 	*process
 	work, address, writer string
+	recovery              string // the hash that the user has named, or ""
 	serve                 *serveProcess
 }
 
@@ -83,7 +84,7 @@ func startLosingChain(t *testing.T) *losingChain {
 func (v *losingChain) shell(t *testing.T, dir, commands string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", commands)
 	cmd.Dir = filepath.Join(v.work, dir)
-	cmd.Env = append(os.Environ(), "LP2P_API="+v.API.URL(), "LP2P_DATA_DIR="+v.writer)
+	cmd.Env = append(os.Environ(), "LP2P_API="+v.API.URL(), "LP2P_DATA_DIR="+v.writer, "LP2P_RECOVERY="+v.recovery)
 	return cmd
 }
 
@@ -134,7 +135,20 @@ func (v *losingChain) restoreAndRecover(t *testing.T) {
 	v.sh(t, "", "lp2pnode validator recover --validator "+v.address+" --out recovery.json --data-dir data")
 	v.Stop()
 	v.sh(t, "", "lp2pnode validator recover recovery.json --data-dir data")
+	v.runRecovered()
+}
+
+// runRecovered starts the node, and names its recovery for serve and for the later commands.
+func (v *losingChain) runRecovered() {
 	v.run()
+	v.recovery = v.Status().Recoveries[0].String()
+	v.serve.restartWith("LP2P_RECOVERY=" + v.recovery)
+}
+
+func (s *serveProcess) restartWith(variable string) {
+	s.kill()
+	s.env = append(s.env, variable)
+	s.start()
 }
 
 // awaitBlockToRecover waits for the first block of a restored validator. Until then its tip may be
@@ -193,7 +207,7 @@ func (v *losingChain) loseDates(t *testing.T) {
 	_ = server.Config.Close() // which also ends the event streams
 	ahead.Stop()
 	v.sh(t, "", "lp2pnode validator recover --clock --out recovery.jsonl --data-dir data; lp2pnode validator recover recovery.jsonl --data-dir data")
-	v.run()
+	v.runRecovered()
 }
 
 func TestRepeatAfterARecoveryLeavesAValidReceipt(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// Both gateways name all four nodes, and neither is restarted or has --recovery. The lost nodes come first in the list.
-func TestGatewaysGoOnAfterAProperRecoveryWithoutAFlag(t *testing.T) {
+// Both gateways name all four nodes. The lost nodes come first in the list.
+func TestGatewaysGoOnOnceAnAgreedRecoveryIsNamed(t *testing.T) {
 	tier.Need(t, tier.Long)
 	t.Parallel()
 	c := consortiumOf(t, "lp2pnode", 0)
@@ -21,9 +21,10 @@ func TestGatewaysGoOnAfterAProperRecoveryWithoutAFlag(t *testing.T) {
 	lost, rest := nodes[2:], nodes[:2]
 	list := strings.Join([]string{lost[0].API.URL(), lost[1].API.URL(), rest[0].API.URL(), rest[1].API.URL()}, ",")
 	var gateways []*serveProcess
-	for i, program := range []string{"lp2pnode", "lp2pnode"} {
-		gateways = append(gateways, startServeOf(t, program, nil, importKey(t, c.writers[i]), "--api", list, "--timeout", "5s"))
+	for i := range 2 {
+		gateways = append(gateways, startServe(t, importKey(t, c.writers[i]), "--api", list, "--timeout", "5s"))
 	}
+	hash := "none"
 	record := func(text string) {
 		for _, g := range gateways {
 			var receipt []byte
@@ -32,7 +33,7 @@ func TestGatewaysGoOnAfterAProperRecoveryWithoutAFlag(t *testing.T) {
 				receipt = body
 				return err == nil && status == http.StatusOK
 			})
-			if verdict := verifyAt(t, rest[1], receipt); !strings.HasPrefix(verdict, "VALID: ") {
+			if verdict := verifyAt(t, rest[1], hash, receipt); !strings.HasPrefix(verdict, "VALID: ") {
 				t.Errorf("%s of %s: %s", text, g.program, verdict)
 			}
 		}
@@ -56,19 +57,22 @@ func TestGatewaysGoOnAfterAProperRecoveryWithoutAFlag(t *testing.T) {
 	rest[0].run()
 	rest[1].Args = append(rest[1].Args, "--bootstrap", rest[0].Addr())
 	rest[1].run()
+	hash = rest[0].Status().Recoveries[0].String()
+	for _, g := range gateways {
+		if status, body, err := postRecord(t.Context(), http.DefaultClient, "http://"+g.host, g.token, "after", "after"); status != http.StatusServiceUnavailable {
+			t.Errorf("want no receipt before the recovery is named, got status %d, %s and %v", status, body, err)
+		}
+		nodetest.Await(t, "the hash in the gateway's log", func() bool { return strings.Contains(g.log.String(), hash) })
+		g.restartWith("LP2P_RECOVERY=" + hash)
+	}
 	record("after")
 	record("before")
-	for _, g := range gateways {
-		if log := g.log.String(); !strings.Contains(log, "depend on the recovery") {
-			t.Errorf("want a warning of %s, got\n%s", g.program, log)
-		}
-	}
 }
 
 // verifyAt returns the verdict of a node on a receipt, once that node has its blocks.
-func verifyAt(t *testing.T, p *process, receipt []byte) (verdict string) {
+func verifyAt(t *testing.T, p *process, recovery string, receipt []byte) (verdict string) {
 	nodetest.Await(t, "the blocks of a receipt", func() bool {
-		verify := exec.CommandContext(t.Context(), "lp2pnode", "verify", "-", "--api", p.API.URL())
+		verify := exec.CommandContext(t.Context(), "lp2pnode", "verify", "-", "--api", p.API.URL(), "--recovery", recovery)
 		verify.Stdin = bytes.NewReader(receipt)
 		out, err := verify.Output()
 		verdict = string(out)

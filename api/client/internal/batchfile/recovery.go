@@ -99,10 +99,14 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 	if !isDue || len(b.flights) > 0 || b.Prepare != nil {
 		return
 	}
-	if b.hasLostReceipt(ctx) {
+	renew := func(ctx context.Context) error { return b.File.RenewLog(ctx, b.sender) }
+	switch isLost, refusal := b.hasLostReceipt(ctx); {
+	case isLost:
 		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery, so the file gets a new one: replace its copies", b.File.Path))
-		b.Prepare = func(ctx context.Context) error { return b.File.RenewLog(ctx, b.sender) }
-	} else if b.hasEndedDoubt(ctx) {
+		b.Prepare = renew
+	case refusal != nil: // The renewal reports that, and keeps the call from succeeding with a receipt that may be lost.
+		b.Prepare = renew
+	case b.hasEndedDoubt(ctx):
 		b.Prepare = b.restoreEarlier
 	}
 	b.loss.checked = time.Now()
@@ -110,15 +114,22 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 
 // warnOfLoss is for a call that has to end before it can renew its receipt.
 func (b *Batcher) warnOfLoss(ctx context.Context) {
-	if b.hasLostReceipt(context.WithoutCancel(ctx)) {
+	switch isLost, refusal := b.hasLostReceipt(context.WithoutCancel(ctx)); {
+	case isLost:
 		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery: continue the log to get a new one", b.File.Path))
+	case refusal != nil:
+		b.Warn(fmt.Errorf("the last receipt in %s may be lost, so continue the log later: %w", b.File.Path, refusal))
 	}
 }
 
-// hasLostReceipt is false while the node is away, because a log that has all its receipts needs no node.
-func (b *Batcher) hasLostReceipt(ctx context.Context) bool {
+// hasLostReceipt is false while the node is away, because a log that has all its receipts needs no node. It also
+// returns the refusal of a node with an unnamed recovery, because that recovery may have given up the receipt.
+func (b *Batcher) hasLostReceipt(ctx context.Context) (isLost bool, refusal error) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
-	lost, _ := IsGivenUp(ctx, b.sender, b.File.Snapshot().Receipt)
-	return lost
+	isLost, err := IsGivenUp(ctx, b.sender, b.File.Snapshot().Receipt)
+	if client.CodeOf(err) == client.CodeRecovery && !client.MayPass(err) {
+		return false, err
+	}
+	return isLost, nil
 }
