@@ -124,7 +124,8 @@ func TestRecoveryInAReceiptIsReportedOnce(t *testing.T) {
 	url, rules := runValidator(t)
 	c, recovery := client.New(url), &chain.Recovery{Seq: 1, Validators: rules.Params.Validators}
 	sender := client.NewSender(c, senderKey, client.SenderConfig{})
-	if _, err := sender.Record(t.Context(), "before"); err != nil {
+	before, err := sender.Record(t.Context(), "before")
+	if err != nil {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
@@ -136,7 +137,14 @@ func TestRecoveryInAReceiptIsReportedOnce(t *testing.T) {
 		defer mu.Unlock()
 		warnings = append(warnings, d)
 	})
-	send(t, client.NewSender(c, senderKey, client.SenderConfig{}), client.SendOptions{Receipt: true}, "a", "b")
+	for range 2 {
+		if _, err := c.WaitForReceipt(t.Context(), chain.NewTransaction(before.Transaction).ID(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := client.NewSender(c, senderKey, client.SenderConfig{}).Record(t.Context(), "a"); client.CodeOf(err) != client.CodeRecovery {
+		t.Errorf("want a Sender to refuse the recovery, got %v", err)
+	}
 	mu.Lock()
 	defer mu.Unlock()
 	if len(warnings) != 1 || warnings[0].Code != client.CodeRecovery || !strings.Contains(warnings[0].Detail, recovery.Hash().String()) {

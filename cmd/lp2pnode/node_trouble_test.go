@@ -17,6 +17,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 // withValidators runs a test with four validators in virtual time.
@@ -164,13 +166,49 @@ func TestEventsRevertABlockThatTheNextNodeHasNeverSeen(t *testing.T) {
 	})
 }
 
+// The writer accepts any recovery, as that of an application does, so it changes histories while its record waits.
 func TestRecordThatWaitsBehindGivenUpNoncesIsFreed(t *testing.T) {
 	withValidators(t, func(t *testing.T, h *histories) {
 		recovery := h.loseQuorum(h.nodes[0])
 		h.cut(0) // Otherwise its records reach the others by gossip.
 		h.nodes[0].cfg.MineAlone = true
 		h.adopt(h.nodes[0], recovery)
-		h.nodes[1].stop() // The recovery counts only while most nodes that answer have it.
+		h.nodes[1].stop() // The client follows the history of most nodes that answer.
+		c := client.New(h.address)
+		c.HTTP.Transport = h.virtualNetwork
+		sender := client.NewSender(c, keys.Generate().Private(), client.SenderConfig{Dir: t.TempDir()})
+		ctx, cancel := context.WithTimeout(guard.AcceptAll(t.Context()), 5*time.Minute)
+		defer cancel()
+		send := func(text string) error {
+			_, err := sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: text})
+			return err
+		}
+		h.check(send("lone-1"))
+		h.check(send("lone-2"))
+		h.nodes[0].stop()
+		h.nodes[0].cfg.Mine = false // So the next record stays in its mempool.
+		h.start(h.nodes[0])
+		done := make(chan error)
+		go func() { done <- send("waiting") }()
+		h.await("the record", func() bool { return h.nodes[0].Ledger().Pool().Len() > 0 })
+		h.ledger = h.nodes[1:]
+		h.start(h.nodes[1])
+		h.start(h.nodes[2])
+		h.start(h.nodes[3])
+		err := <-done
+		if counts := h.counts(); err != nil || counts["waiting"] != 1 || counts["nonce-0"] != 1 || counts["nonce-1"] != 1 || counts["nonce-2"] != 0 {
+			t.Errorf("want the record once, after two others, got %v and %v", counts, err)
+		}
+	})
+}
+
+func TestRecordThatWaitsAtALoneNodeIsRepeatedOnceOnTheLedger(t *testing.T) {
+	withValidators(t, func(t *testing.T, h *histories) {
+		recovery := h.loseQuorum(h.nodes[0])
+		h.cut(0) // Otherwise its records reach the others by gossip.
+		h.nodes[0].cfg.MineAlone = true
+		h.adopt(h.nodes[0], recovery)
+		h.named = []chain.Hash{recovery.Hash()}
 		for _, name := range []string{"lone-1_", "lone-3_"} {
 			if !h.try(0, name) {
 				t.Fatal("cannot record at the lone node")
@@ -179,20 +217,18 @@ func TestRecordThatWaitsBehindGivenUpNoncesIsFreed(t *testing.T) {
 		h.nodes[0].stop()
 		h.nodes[0].cfg.Mine = false // So the next record stays in its mempool.
 		h.start(h.nodes[0])
-		done := make(chan bool)
-		go func() {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-			defer cancel()
-			done <- h.recordFile(ctx, "waiting-5_")
-		}()
-		h.await("the record", func() bool { return h.nodes[0].Ledger().Pool().Len() > 0 })
+		if h.try(0, "waiting-5_") || h.nodes[0].Ledger().Pool().Len() == 0 {
+			t.Fatal("want a record that waits at the lone node")
+		}
+		h.named = nil // The user learns that the others have not agreed, and repeats the command.
 		h.ledger = h.nodes[1:]
-		h.start(h.nodes[1])
 		h.start(h.nodes[2])
 		h.start(h.nodes[3])
-		succeeded := <-done
-		if counts := h.counts(); !succeeded || counts["waiting-5_"] != 1 || counts["nonce-0"] != 1 || counts["nonce-1"] != 1 || counts["nonce-2"] != 0 {
-			t.Errorf("want the record once, after two others, got %v", counts)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		succeeded := h.recordFile(ctx, "waiting-5_")
+		if counts := h.counts(); !succeeded || counts["waiting-5_"] != 1 {
+			t.Errorf("want the record once, got %v", counts)
 		}
 	})
 }

@@ -119,7 +119,7 @@ func TestLANDoctorNamesALostLinkWithoutMDNS(t *testing.T) {
 	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
 	m.awaitDiscovery("a failed dial", func(d client.Discovery) bool { return len(d.Missing) > 0 })
 	m.expect(1, "problem +this machine has no link on eth0, so it cannot reach", "doctor")
-	if report := m.expect(1, "cut off", "doctor", "--data-dir", t.TempDir()); strings.Contains(report, "no link") {
+	if report := m.expect(1, "cut off", "doctor", "--data-dir", t.TempDir(), "--api", "127.0.0.1:9471"); strings.Contains(report, "no link") {
 		t.Errorf("a node that is only known by its API may be on another machine, but doctor says:\n%s", report)
 	}
 }

@@ -55,7 +55,7 @@ func TestForgedEndIsUndoneByThoseWhoAdoptTheFile(t *testing.T) {
 	for _, p := range safe {
 		adopt(p)
 	}
-	safe[0].command("record", "--text", "after the end", "--receipt", after)
+	safe[0].command("record", "--text", "after the end", "--receipt", after, "--recovery", hash)
 	awaitFinal(t, last.Height+1, safe...)
 	command(t, "verify", before, "--genesis", n.genesis, "--api", "off")
 	command(t, "verify", after, "--genesis", n.genesis, "--api", "off", "--recovery", hash)
@@ -66,7 +66,7 @@ func TestForgedEndIsUndoneByThoseWhoAdoptTheFile(t *testing.T) {
 	}
 	adopt(unaware)
 	awaitFinal(t, last.Height+1, unaware)
-	unaware.command("verify", after)
+	unaware.command("verify", after, "--recovery", hash)
 	requireHonest(t, n.nodes...)
 	for _, p := range n.nodes {
 		p.stopAndVerify(n.genesis)

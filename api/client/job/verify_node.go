@@ -12,7 +12,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/signedfor"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
 
 // needsNode reports whether the verdict on a receipt takes the node's answers.
@@ -44,10 +43,6 @@ func (o *VerifyOptions) preferChain(ledger *chain.Rules) {
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 	o.preferChain(signedfor.Chain(r.Transaction, o.Predecessors...))
 	node, err := askAboutBlocks(ctx, o.Client, r)
-	hasReceiptsHistory := node != nil && node.Block == r.Tip.Hash
-	if hasReceiptsHistory && guard.Refused(ctx, recoveries.Unnamed(r.Finality.Recoveries(), o.Recoveries)) != nil {
-		node, err = nil, recoveries.ErrOther // A proxy or a dishonest node has left the recovery out of its answers.
-	}
 	if !o.IfNeeded || errors.Is(err, recoveries.ErrOther) {
 		facts.Unanswered.Node = err
 	}
