@@ -57,6 +57,7 @@ func TestConnectSaysWhyThereIsNoPeer(t *testing.T) {
 		{n.Addrs()[0], http.StatusConflict, "this node itself"},
 		{banned.Addrs()[0], http.StatusConflict, "it is banned"},
 		{foreign.Addrs()[0], http.StatusConflict, foreign.Rules().Genesis().Hash.String()[:6]},
+		{"/ip4/127.0.0.1/tcp/1/p2p/" + foreign.ID(), http.StatusConflict, "refused"},
 		{"127.0.0.1:1", http.StatusConflict, "refused"},
 		{"127.0.0.1:1,127.0.0.1:2", http.StatusUnprocessableEntity, "want one address, got 2"},
 		{"", http.StatusUnprocessableEntity, "want one address, got 0"},

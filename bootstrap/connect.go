@@ -80,10 +80,15 @@ func (c *Connector) connectPeer(ctx context.Context, e Entry, to peer.AddrInfo) 
 	if !wasConnected {
 		c.cfg.Network.ResumeDialing(to.ID) // The user may just have corrected the peer's chain.
 	}
+	isAddressUntried := wasConnected && slices.ContainsFunc(to.Addrs, relayed) // A relay takes no probe for an unknown peer.
 	if c.cfg.Network.Banned(to.ID) {
+		if wasConnected && !isAddressUntried { // The advice names the address, so the peer has to be there.
+			if failure, ok := errors.AsType[*ConnectError](c.probe(ctx, to)); ok {
+				return failure
+			}
+		}
 		return connectError(c.explainRefusal(to.ID, e.Text))
 	}
-	isAddressUntried := wasConnected && slices.ContainsFunc(to.Addrs, relayed) // A relay takes no probe for an unknown peer.
 	switch {
 	case !wasConnected:
 		if err := c.dialOnce(ctx, to); err != nil {

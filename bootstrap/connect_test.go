@@ -144,6 +144,10 @@ func TestConnectGivesAPeerOfAnotherChainASecondChanceOnceItHasLeft(t *testing.T)
 	if _, err := r.Connector.Connect(t.Context(), e); err == nil || !strings.Contains(err.Error(), "another chain") {
 		t.Errorf("want the finding about the present connection, got %v", err)
 	}
+	closed := entries(t, "/ip4/127.0.0.1/tcp/1/p2p/"+b.ID().String())[0]
+	if _, err := r.Connector.Connect(t.Context(), closed); err == nil || !strings.Contains(err.Error(), "refused") {
+		t.Errorf("want the finding about the closed port, got %v", err)
+	}
 }
 
 func TestDeadEntryOfANodeWithPeersNeedsNoOtherAddress(t *testing.T) {
