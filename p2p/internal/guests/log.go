@@ -39,6 +39,11 @@ func (l *Log) Refused(id peer.ID, addr, why string) {
 	l.refusals.write(true, "guest refused", []any{"guest", id, "addr", addr, "reason", why})
 }
 
+// RefusedAgain logs that a banned guest has returned. Only the address of its last visit is known.
+func (l *Log) RefusedAgain(id peer.ID, earlierAddr, why string) {
+	l.refusals.write(true, "guest refused", []any{"guest", id, "earlier_addr", earlierAddr, "reason", why})
+}
+
 type limitedLog struct {
 	log     *slog.Logger
 	lines   *rate.Limiter
