@@ -63,24 +63,31 @@ func (a *access) check(r *http.Request, who role) *problem {
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, but the program that embeds this node has given its API none; "+
 			"that program has to set api.Config.Token, for example to Node.APIToken()")
+	case a.isEphemeral:
+		return refuseWithoutTokenFile(r, who)
 	case who == reader:
 		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
-			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
+			"the token is in the file api.token of the node's data directory")
 	case token.Of(r) == "":
 		return newProblem(http.StatusUnauthorized, "this request needs the API token, which commands take from LP2P_TOKEN, and which other programs "+
 			"send as `Authorization: Bearer TOKEN`; "+
-			"the token is in the file api.token of the node's data directory%s", a.unlessEphemeral())
+			"the token is in the file api.token of the node's data directory")
 	}
-	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory%s",
-		cmp.Or(token.Mistake(token.Of(r)), "wrong token"), a.unlessEphemeral())
+	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory",
+		cmp.Or(token.Mistake(token.Of(r)), "wrong token"))
 }
 
-// unlessEphemeral completes the advice about api.token for a node that has no such file.
-func (a *access) unlessEphemeral() string {
-	if !a.isEphemeral {
-		return ""
+// refuseWithoutTokenFile answers for an ephemeral node if a request lacks the API token.
+func refuseWithoutTokenFile(r *http.Request, who role) *problem {
+	const advice = "this node is ephemeral, so it has no file api.token: use the token that it has printed at its start, if any, " +
+		"or else a node with a data directory"
+	switch {
+	case who == reader:
+		return newProblem(http.StatusForbidden, "a reading token does not allow this request; %s", advice)
+	case token.Of(r) == "":
+		return newProblem(http.StatusUnauthorized, "this request needs the API token, which commands take from LP2P_TOKEN; %s", advice)
 	}
-	return ", but this node is ephemeral: use the token that it has printed at its start, if any, or else a node with a data directory"
+	return newProblem(http.StatusUnauthorized, "%s; %s", cmp.Or(token.Mistake(token.Of(r)), "wrong token"), advice)
 }
 
 // checkOrigin refuses what a web page of another origin may not do with any token.

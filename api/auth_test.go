@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -205,7 +207,10 @@ func TestForeignPagesCannotWrite(t *testing.T) {
 
 // TestRemoteWritesNeedTheToken also checks that /v1/admin needs the token from every address.
 func TestRemoteWritesNeedTheToken(t *testing.T) {
-	n := newNode(t)
+	cfg := toyConfig()
+	cfg.FS = vfs.Default
+	cfg.DataDir = t.TempDir()
+	n := openNode(t, cfg)
 	token := strings.Repeat("0123456789abcdef", 4)
 	const here, there = "127.0.0.1", "192.168.1.5"
 	for _, row := range []struct {
@@ -318,5 +323,14 @@ func TestRefusedBodyIsNotReadAsTheNextRequest(t *testing.T) {
 	wantProblem(t, resp, text, http.StatusRequestEntityTooLarge, "")
 	if next, err := http.ReadResponse(responses, nil); err == nil {
 		t.Errorf("the node answered a part of the body: %s", next.Status)
+	}
+}
+
+func TestEphemeralNodeDoesNotSendUsersToATokenFile(t *testing.T) {
+	a := newAccess(Config{Token: adminToken})
+	a.isEphemeral = true
+	p := a.check(httptest.NewRequest(http.MethodPost, "http://localhost/v1/admin/miner/pause", nil), stranger)
+	if p == nil || !strings.Contains(p.Detail, "LP2P_TOKEN; this node is ephemeral") || strings.Contains(p.Detail, "is in the file") {
+		t.Errorf("want only the advice for an ephemeral node, got %+v", p)
 	}
 }
