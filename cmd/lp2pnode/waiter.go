@@ -227,7 +227,7 @@ func diagnosisText(d client.Diagnosis, status *client.Status) string {
 	case d.Code == client.CodeNoBlocks && !hasSchedule(status):
 		return d.Detail + ". Mining is " + miningText(status)
 	case d.Code == client.CodeNoBlocks && status.MiningPaused == "":
-		return d.Detail + ". The node was started with --mine=false"
+		return d.Detail + ". The node was started with mining turned off"
 	}
 	return d.String()
 }
