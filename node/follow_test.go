@@ -146,6 +146,8 @@ func TestFollowRefusesACursorThatTheNodeLacks(t *testing.T) {
 		}
 		if len(errs) != 1 || !errors.Is(errs[0], ledger.ErrUnknownCursor) || !strings.Contains(errs[0].Error(), "begin again with the zero cursor") {
 			t.Errorf("%v: want one error with the remedy, got %v", cursor, errs)
+		} else if !strings.Contains(errs[0].Error(), "rollback") {
+			t.Errorf("%v: want a rollback among the causes, got %v", cursor, errs[0])
 		}
 	}
 }

@@ -65,8 +65,8 @@ func (r *Reader) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, err
 	return headers, nil
 }
 
-// ErrUnknownCursor is the error of Since for a block that this node never had.
-var ErrUnknownCursor = errors.New("unknown cursor: no such block was ever on this node")
+// ErrUnknownCursor is the error of Since for a block that this node does not have.
+var ErrUnknownCursor = errors.New("unknown cursor: this node has never had that block, or has lost it in a rollback or a restore")
 
 // copyOf returns a block that its receiver may change, like one that was read from the store.
 func copyOf(b *chain.Block) *chain.Block {
@@ -81,7 +81,7 @@ func copyOf(b *chain.Block) *chain.Block {
 
 // Since returns what happened to the best chain since a cursor, at most n steps, reverted
 // blocks first, and the cursor after them. Its error matches ErrUnknownCursor if the cursor
-// was never here.
+// names a block that the store lacks.
 func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
