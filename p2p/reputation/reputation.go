@@ -138,7 +138,7 @@ func (t *Tracker) penalize(id peer.ID, reason Reason, err error) (banned bool) {
 	if t.bans[id].Active(now) {
 		return false // the ban covers what was under way
 	}
-	r, p, detail := t.record(id), penalties[reason], err.Error()
+	r, p, detail := t.record(id), penalties[reason], detailOf(reason, err)
 	if p.pause > 0 {
 		t.pause(id, r, reason, detail, now)
 	}

@@ -313,3 +313,14 @@ func TestInvalidBansAreRejected(t *testing.T) {
 		t.Errorf("want an error and the ban in force, got %v, %t", err, tracker.IsBanned(id))
 	}
 }
+
+func TestBanNamesItsReasonOnce(t *testing.T) {
+	tracker := New(Config{})
+	err := Errorf(ReasonBadBlocks, "add blocks: %w", chain.ErrInvalid)
+	for range 2 {
+		tracker.ReportFailure("peer", ReasonOf(err), err)
+	}
+	if ban, _ := tracker.FindBan("peer"); ban.String() != err.Error() {
+		t.Errorf("want %q, got %q", err, ban)
+	}
+}

@@ -136,6 +136,14 @@ func Errorf(reason Reason, format string, args ...any) error {
 	return &failure{reason, fmt.Errorf(format, args...)}
 }
 
+// detailOf returns the text of an error without its reason, which bans and events have in a field of its own.
+func detailOf(reason Reason, err error) string {
+	if f, ok := err.(*failure); ok && f.reason == reason { // A wrapper's words would be lost with errors.As.
+		return f.err.Error()
+	}
+	return err.Error()
+}
+
 // ReasonOf returns the reason to report for an error of a request: that of Errorf, or
 // that the stream failed.
 func ReasonOf(err error) Reason {
