@@ -303,6 +303,20 @@ func (h *handlers) branchBlocks(tip chain.Cursor, length uint64) ([]client.Block
 	return blocks, nil
 }
 
+// revertedStatus returns the status of a reverted transaction. The mempool forgets a replacement at a restart, but the
+// best chain still shows that another transaction has used the nonce.
+func (h *handlers) revertedStatus(tx *chain.Transaction) (ledger.TxStatus, error) {
+	sender, err := h.node.Ledger().Store().Account(tx.From) // This comes first, because a new block may include tx itself.
+	if err != nil {
+		return ledger.TxStatus{}, fmt.Errorf("read account %s: %w", tx.From, err)
+	}
+	s, err := h.node.Ledger().Transactions().Status(tx.ID())
+	if s.State == ledger.TxUnknown && sender.Nonce > tx.Nonce {
+		s.State = ledger.TxReplaced
+	}
+	return s, err
+}
+
 // revertedTransactions returns where the transactions of reverted blocks are now.
 func (h *handlers) revertedTransactions(ctx context.Context, blocks []client.BlockInfo) ([]client.RevertedTransaction, error) {
 	reader := blockReader{store: h.node.Ledger().Store()}
@@ -319,7 +333,7 @@ func (h *handlers) revertedTransactions(ctx context.Context, blocks []client.Blo
 			if len(list) == maxRevertedTransactions {
 				return list, nil
 			}
-			s, err := h.node.Ledger().Transactions().Status(tx.ID())
+			s, err := h.revertedStatus(tx)
 			if err != nil {
 				return nil, err
 			}

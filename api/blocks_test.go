@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -236,6 +238,29 @@ func TestReorgDetailsHaveBothBranchesAndRevertedTransactions(t *testing.T) {
 	}
 	resp, body := call(t, "GET", url+"/v1/reorgs/7")
 	wantProblem(t, resp, body, http.StatusNotFound, "no reorg 7")
+}
+
+func TestDoubleSpendIsStillReplacedAfterARestart(t *testing.T) {
+	cfg := toyConfig()
+	rival := openNode(t, cfg)
+	cfg.FS = vfs.NewMem()
+	cfg.DataDir = "/data"
+	n := openNode(t, cfg)
+	_, alice := keyOf(1)
+	n.add(t, n.sign(1, chain.Transaction{Data: "lost"}))
+	n.mine(t, alice)
+	rival.add(t, rival.sign(1, chain.Transaction{Data: "kept"}))
+	if _, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromSync}, rival.mine(t, alice), rival.mine(t, alice)); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	_, c := serve(t, openNode(t, cfg))
+	r, err := c.Reorg(t.Context(), 0)
+	if err != nil || len(r.Transactions) != 1 || r.Transactions[0].State != client.StateReplaced {
+		t.Errorf("want one replaced transaction, got %+v, %v", r, err)
+	}
 }
 
 func TestForksStartAtTheRequestedHeight(t *testing.T) {
