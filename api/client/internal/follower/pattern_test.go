@@ -241,9 +241,9 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 	})
 	afterTwoFiles("files are moved away in an outage", func(d *datedLog) {
 		d.stop()
-		d.remove(second)
 		d.add("old/"+second, "b\nc\n")
 		d.add(third, "d\n")
+		d.remove(second) // A file that is created later could get its inode, and would then look truncated.
 		d.rotated = d.path("old/a-*")
 		d.follow(pattern)
 		d.want("a | b c | d", "first rotated rotated")
