@@ -77,7 +77,9 @@ func (b *tab) differences() []string {
 }
 
 // cutLogs are the vectors whose node has a later batch. Their codes are for a node that is not asked about it.
-var cutLogs = []string{"log: both files end after a batch", "log: in UTF-16, with an erased first line", "gzip: a log in UTF-16"}
+var cutLogs = []string{
+	"log: both files end after a batch", "log: in UTF-16, with an erased first line", "log: with four marks of UTF-16", "gzip: a log in UTF-16",
+}
 
 // forkedLogs matches the vectors whose chain has several batches after line 5, which a real node reports.
 var forkedLogs = regexp.MustCompile(`^(torn|again): `)
