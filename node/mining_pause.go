@@ -27,10 +27,12 @@ func (n *Node) IsMinerPaused() bool { return n.pausedByUser.Load() }
 // anything. The pause is not stored. The error matches nodeerr.ErrNoMiner or nodeerr.ErrNoPause.
 func (n *Node) SetMinerPaused(ctx context.Context, paused bool) (changed bool, err error) {
 	if n.miner == nil {
-		return false, fmt.Errorf("%w, because it was started with mining turned off; to mine, restart it with mining turned on (for lp2pnode, without --mine=false)", nodeerr.ErrNoMiner)
+		return false, fmt.Errorf("%w, because it was started with mining turned off; "+
+			"to mine, restart it with mining turned on (for lp2pnode, without --mine=false)", nodeerr.ErrNoMiner)
 	}
 	if params := &n.cfg.Params; paused && params.Validators != nil {
-		return false, fmt.Errorf("%w, because chain %q has validators; to produce no blocks, restart the node with mining turned off (for lp2pnode, with --mine=false)", nodeerr.ErrNoPause, params.ChainID)
+		return false, fmt.Errorf("%w, because chain %q has validators; to produce no blocks, "+
+			"restart the node with mining turned off (for lp2pnode, with --mine=false)", nodeerr.ErrNoPause, params.ChainID)
 	}
 	changed = n.pausedByUser.Swap(paused) != paused
 	if n.isRunning() { // Otherwise Run updates the policy before it starts the miner.

@@ -476,7 +476,8 @@ func TestValidatorsComeAndGo(t *testing.T) {
 
 			// A record says how others can verify it, in spite of the recovery.
 			command(t, "key", "new", "--no-passphrase", "--data-dir", rest[0].Dir)
-			out := rest[0].command("record", "--text", "still here", "--recovery", rest[0].Status().Recoveries[0].String(), "--receipt", filepath.Join(t.TempDir(), "receipt.json"))
+			agreed, receipt := rest[0].Status().Recoveries[0].String(), filepath.Join(t.TempDir(), "receipt.json")
+			out := rest[0].command("record", "--text", "still here", "--recovery", agreed, "--receipt", receipt)
 			_, hint, _ := strings.Cut(out, "\n    lp2pnode ")
 			if verdict := command(t, strings.Fields(hint)...); !strings.HasPrefix(verdict, "VALID: ") || !strings.Contains(hint, "--recovery") {
 				t.Errorf("want a command that verifies the receipt, got\n%s\n%s", out, verdict)
