@@ -155,13 +155,21 @@ const summaryScript = `(async () => {
 	return { verdict: document.querySelector("#health b").innerText, codes };
 })()`
 
+// pageReloaded matches the errors of a script whose page has loaded itself again. The page does that if the browser
+// aborts a request, as it does whenever another test adds a network interface to the machine.
+var pageReloaded = regexp.MustCompile("context was destroyed|navigated or closed|Cannot find context")
+
 func (v *viewer) readPage() (pageView, error) {
 	ctx, cancel := context.WithTimeout(v.browser, time.Minute)
 	defer cancel()
 	if err := chromedp.Do(ctx, chromedp.Navigate(v.server.URL)); err != nil {
 		return pageView{}, err
 	}
-	page, err := chromedp.Run(ctx, chromedp.Evaluate[pageView](summaryScript, chromedp.EvalAwaitPromise))
+	summary := chromedp.Evaluate[pageView](summaryScript, chromedp.EvalAwaitPromise)
+	page, err := chromedp.Run(ctx, summary)
+	for err != nil && pageReloaded.MatchString(err.Error()) {
+		page, err = chromedp.Run(ctx, summary)
+	}
 	if err != nil {
 		return page, fmt.Errorf("the page shows no summary: %w", err)
 	}
