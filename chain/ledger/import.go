@@ -139,7 +139,7 @@ func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err e
 	total := len(w.blocks)
 	for ctx.Err() == nil {
 		changed := d.ledger.Changed()
-		err := d.addRest(ctx, w)
+		err := d.addRest(w)
 		if added = uint64(total - len(w.blocks)); !errors.Is(err, chain.ErrWritesPaused) {
 			return added, cmp.Or(err, w.err)
 		}
@@ -152,9 +152,9 @@ func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err e
 }
 
 // addRest adds blocks, and removes them from the window.
-func (d importer) addRest(ctx context.Context, w *window) error {
+func (d importer) addRest(w *window) error {
 	for {
-		if err := d.decisions.applyDue(ctx); err != nil || len(w.blocks) == 0 {
+		if err := d.decisions.applyDue(); err != nil || len(w.blocks) == 0 {
 			return err
 		}
 		if err := d.decisions.passEnd(); err != nil {
@@ -172,7 +172,7 @@ func (d importer) addRest(ctx context.Context, w *window) error {
 			return err
 		}
 		// The blocks before the refused one stay, so they get their decisions.
-		if err := d.decisions.applyDue(ctx); err != nil {
+		if err := d.decisions.applyDue(); err != nil {
 			return err
 		}
 		if errors.Is(err, chain.ErrUnknownParent) {

@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -127,6 +128,30 @@ func TestImportStopsAtAFaultInTheMiddleOfABatch(t *testing.T) {
 			}
 			w.requireBest(row.best)
 		})
+	}
+}
+
+func TestInterruptedImportKeepsTheCertificateOfEachFinalBlock(t *testing.T) {
+	original := newValidated(t, vfs.NewMem())
+	validators := original.rules.Params.Validators
+	for height := uint64(1); height <= 5; height++ {
+		original.extend(original.pay("alice", "bob", height-1, 1))
+		if err := original.finalize(height, original.names[original.ledger.Tip().Tip.Hash], validators, validators); err != nil {
+			t.Fatal(err)
+		}
+	}
+	e := original.export()
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	w := newValidated(t, vfs.NewMem())
+	w.stored = interrupt
+	_, err := w.ledger.Import(ctx, strings.NewReader(e.blocks), ledger.ImportOptions{Finality: strings.NewReader(e.finality)})
+	if ctx.Err() == nil || err != nil && !errors.Is(err, context.Canceled) {
+		t.Fatalf("want an interrupted import, got %v", err)
+	}
+	if got := w.export().finality; got != e.finality {
+		t.Errorf("want the finality\n%s\ngot\n%s", e.finality, got)
 	}
 }
 

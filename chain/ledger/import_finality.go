@@ -164,13 +164,13 @@ func (r *decisionReader) verify(d *chain.Handover) (voters chain.Validators, err
 }
 
 // applyDue applies decisions as far as their blocks are stored.
-func (r *decisionReader) applyDue(ctx context.Context) (err error) {
-	defer func() { err = cmp.Or(err, r.atLine(r.storeHeld(ctx))) }()
+func (r *decisionReader) applyDue() (err error) {
+	defer func() { err = cmp.Or(err, r.atLine(r.storeHeld())) }()
 	for r.next != nil {
 		if stored, err := r.ledger.store.Has(r.next.Block().Hash); err != nil || !stored {
 			return err
 		}
-		err := r.apply(ctx, r.next)
+		err := r.apply(r.next)
 		if err == nil {
 			err = r.advance()
 		}
@@ -181,13 +181,13 @@ func (r *decisionReader) applyDue(ctx context.Context) (err error) {
 	return nil
 }
 
-func (r *decisionReader) apply(ctx context.Context, d *chain.Handover) error {
+func (r *decisionReader) apply(d *chain.Handover) error {
 	continues, err := r.continuesHeld(d.Block())
 	if err != nil {
 		return err
 	}
 	if isHandover(d) || !continues || len(r.held) == maxHeld {
-		if err := r.storeHeld(ctx); err != nil {
+		if err := r.storeHeld(); err != nil {
 			return err
 		}
 	}
@@ -225,8 +225,9 @@ func (r *decisionReader) adopt(recovery *chain.Recovery) error {
 	return r.ledger.Finality().Recover(*recovery)
 }
 
-// storeHeld makes the block of the last held certificate final, and fills the store's gaps with the others.
-func (r *decisionReader) storeHeld(ctx context.Context) error {
+// storeHeld makes the block of the last held certificate final, and fills the store's gaps with the others. It cannot
+// be interrupted, because receipts would then lack the certificates of blocks that are final already.
+func (r *decisionReader) storeHeld() error {
 	if len(r.held) == 0 {
 		return nil
 	}
@@ -241,7 +242,7 @@ func (r *decisionReader) storeHeld(ctx context.Context) error {
 	}
 	for _, g := range gaps {
 		if err == nil && g.After < last.Seq && g.Before > first.Seq {
-			_, err = r.ledger.store.Finality().FillGap(ctx, g, r.held)
+			_, err = r.ledger.store.Finality().FillGap(context.Background(), g, r.held)
 		}
 	}
 	if err == nil {
