@@ -98,7 +98,9 @@ func (h *helper) showAll() {
 	}
 	h.root.InitDefaultHelpFlag()
 	parts = append(parts, h.allFlags(h.root)...)
-	h.print(append(parts, manual.Wrap("You can also set each flag of the node through an environment variable, such as LP2P_DATA_DIR, or in the --config file.", h.width())))
+	h.print(append(parts,
+		manual.Wrap("You can also set each flag of the node through an environment variable, such as LP2P_DATA_DIR, or in the --config file.", h.width()),
+		manual.Wrap("If you are new, start with lp2pnode help first-network. To list all pages of the manual, run lp2pnode help manual.", h.width())))
 }
 
 func (h *helper) print(parts []string) {
