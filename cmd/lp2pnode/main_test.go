@@ -16,5 +16,5 @@ type isolated struct{ m *testing.M }
 
 func (i isolated) Run() int {
 	testenv.Isolate()
-	return i.m.Run()
+	return testenv.RunWithBallast(i.m)
 }

@@ -109,7 +109,11 @@ func TestEveryFateOfADroppedTransactionEndsWithOneCopy(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	var rows, neededHistory atomic.Int32
 	t.Cleanup(func() { t.Logf("%d of %d rows need the key's history", neededHistory.Load(), rows.Load()) })
-	for _, row := range productOfFacts(fateFacts) {
+	stride := tier.Size(5, 1, 1) // Every fifth row is enough for each combination of three facts to occur.
+	for i, row := range productOfFacts(fateFacts) {
+		if i%stride != 0 {
+			continue
+		}
 		var names []string
 		for _, f := range row {
 			names = append(names, f.name)

@@ -225,7 +225,10 @@ func TestOrdinarySetupsGoThroughRotationsAndAnOutage(t *testing.T) {
 	script := strings.Fields("rotation quiet stop rotations start quiet rotation lines stop rotations start quiet")
 	for i, scheme := range ordinarySetups {
 		for j, began := range []time.Time{nightInTheEast, eveningInTheWest} {
-			for _, suffix := range []string{"", ".gz"} {
+			for k, suffix := range []string{"", ".gz"} {
+				if (i+j+k)%2 != 0 && !tier.Asked(tier.Long) {
+					continue // Each setup still runs in both zones, and with and without compression.
+				}
 				t.Run(fmt.Sprint(scheme.name, "/", began.Location(), suffix), func(t *testing.T) {
 					s := &followed{Rand: rand.New(rand.NewPCG(uint64(j), uint64(i))), scheme: scheme, script: script, headers: true, keep: keepAll, before: 1}
 					s.run(t, began, suffix, 0)
