@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -21,11 +22,16 @@ const userPatience = 30 * time.Second
 
 // command runs a line with the flags that name the nodes, and reports whether it has succeeded.
 func (h *histories) command(ctx context.Context, line string) bool {
+	succeeded, _ := h.runCommand(ctx, line)
+	return succeeded
+}
+
+func (h *histories) runCommand(ctx context.Context, line string) (succeeded bool, messages string) {
 	line += " --api " + h.address + recoveryFlags(h.named)
 	var out lockedText
 	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "@", h.dir+string(filepath.Separator))), h.env, strings.NewReader(""), io.Discard, &out)
 	h.note("%s: exit %d %s", line, code, out.text.String())
-	return code == exitSuccess && ctx.Err() == nil
+	return code == exitSuccess && ctx.Err() == nil, out.text.String()
 }
 
 type lockedText struct {
@@ -48,8 +54,16 @@ func (h *histories) recordFile(ctx context.Context, name string) bool {
 	return h.command(ctx, fmt.Sprintf("record @%s --key files --wait", name))
 }
 
+// resumeFirst matches the advice with which send refuses a payment that could revive an earlier one.
+var resumeFirst = regexp.MustCompile(`could be paid as well: first run lp2pnode (record --resume \w+ --wait --key \w+)`)
+
 func (h *histories) pay(ctx context.Context, name string) bool {
-	return h.command(ctx, "send files 1 --key payer --wait --text "+name)
+	line := "send files 1 --key payer --wait --text " + name
+	succeeded, messages := h.runCommand(ctx, line)
+	if advice := resumeFirst.FindStringSubmatch(messages); advice != nil {
+		return h.command(ctx, advice[1]) && h.pay(ctx, name)
+	}
+	return succeeded
 }
 
 // request sends the gateway the request with an idempotency key.

@@ -283,7 +283,7 @@ func (s *repairSweep) ask() (answers map[string]string, refused int) {
 
 // withoutVariableParts removes paths, ages and the keys of logs from the output of a command.
 func withoutVariableParts(text string) string {
-	text = regexp.MustCompile(`\S*[/\\]\S*|\b\d+(\.\d+)? ?(ms|s|m|min|h)\b`).ReplaceAllString(text, "")
+	text = regexp.MustCompile(`\S*[/\\]\S*|\b(\d+(\.\d+)? ?(ms|s|m|min|h))+\b`).ReplaceAllString(text, "")
 	return strings.Join(strings.Fields(text), " ")
 }
 
