@@ -11,7 +11,8 @@ import (
 const isolated = "TESTS_OF_LP2PNODE_ARE_ISOLATED"
 
 // Isolate removes the LP2P_ variables from the environment, except for those that begin with LP2P_TEST or with one
-// of the prefixes. Call it in TestMain of each package whose tests read settings or start the program.
+// of the prefixes. It also removes GOGC, so that the programs that tests start collect garbage as they do by default.
+// Call it in TestMain of each package whose tests read settings or start the program.
 func Isolate(prefixes ...string) {
 	if os.Getenv(isolated) != "" {
 		return
@@ -20,7 +21,7 @@ func Isolate(prefixes ...string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
 		isKept := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-		if strings.HasPrefix(name, "LP2P_") && !isKept {
+		if name == "GOGC" || strings.HasPrefix(name, "LP2P_") && !isKept {
 			_ = os.Unsetenv(name) // The name is valid, since it is in the environment.
 		}
 	}
