@@ -16,7 +16,11 @@ import (
 
 func main() {
 	limit := flag.Duration("for", 3*time.Minute, "how long to start further runs")
+	hasLoop := flag.Bool("loop", true, "run the busy loop, which is not needed if other work keeps the processors busy")
 	flag.Parse()
+	if *hasLoop {
+		go keepBusy()
+	}
 	if err := run(".", *limit, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "repeat:", err)
 		os.Exit(1)
@@ -33,21 +37,14 @@ func run(root repository, limit time.Duration, out io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	done := make(chan struct{})
-	defer close(done)
-	go keepBusy(done)
 	p := &programs{root: root, dir: dir, out: out, paths: map[string]string{}}
 	return report(out, repeat(tests, limit, p.run))
 }
 
-// keepBusy occupies one processor.
-func keepBusy(done <-chan struct{}) {
+// keepBusy occupies one processor until the program ends.
+func keepBusy() {
+	//lint:ignore SA5002 Spinning is the purpose.
 	for {
-		select {
-		case <-done:
-			return
-		default: //lint:ignore SA5004 Spinning is the purpose.
-		}
 	}
 }
 
@@ -117,7 +114,7 @@ func report(out io.Writer, results []*result) error {
 		fmt.Fprintln(out, "No test has changed.")
 	}
 	if len(failures) > 0 {
-		return fmt.Errorf("these tests failed beside a busy loop: %s", strings.Join(failures, ", "))
+		return fmt.Errorf("these tests failed on a busy machine: %s", strings.Join(failures, ", "))
 	}
 	return nil
 }
