@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 // useArchives leaves the receipt files of a directory with an erased item and of a log, and the
@@ -41,7 +40,7 @@ func (p *program) useArchives() {
 	}
 	p.json("receipt erase", "archives/minutes.jsonl private.txt")
 	check(p.t, os.Remove(filepath.Join(p.dir, "archives/minutes/private.txt")))
-	p.keepOutput("verify", erasedArchive, genesis+p.acceptErased())
+	p.keepOutput("verify", erasedArchive, genesis+acceptErased)
 	p.keepOutput("verify", "archives/item.json --file archives/minutes/2024/märz.txt", genesis)
 	p.keepOutput("verify", "archives/app.jsonl --file archives/app.log", genesis)
 	p.keepOutput("verify", "archives/line.json", genesis)
@@ -50,13 +49,8 @@ func (p *program) useArchives() {
 // erasedArchive has the arguments of verify for a directory from which an item was erased.
 const erasedArchive = "archives/minutes.jsonl --file archives/minutes"
 
-// acceptErased returns the flag without which an erased item is NOT VALID. Releases up to 1eabb04 lack it, and only warn.
-func (p *program) acceptErased() string {
-	if strings.Contains(p.run("verify --help"), "--accept") {
-		return " --accept erased"
-	}
-	return ""
-}
+// acceptErased is the flag without which an erased item is NOT VALID. Releases up to 1eabb04 lack it, and only warn.
+const acceptErased = " --accept erased"
 
 // useOutbox leaves a record and its replacement, which only the outbox has.
 func (p *program) useOutbox() {

@@ -20,7 +20,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -104,7 +103,7 @@ func (c storedChain) compare(t *testing.T) {
 	defer n.Stop()
 	check(t, n.Verify(t.Context(), nil))
 	cfg := api.Config{Token: n.APIToken()}
-	if !defaults.Closed(n.Rules().Params) { // Only such a chain needed no token for reading, even with a member list.
+	if values(t, c.answers["/v1/status"])["$.reading"] != "token" { // Earlier releases needed no token even with a member list.
 		cfg.Auth = api.AuthOpen
 	}
 	server := httptest.NewServer(api.New(n.Node, cfg))

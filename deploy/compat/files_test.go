@@ -12,8 +12,8 @@ func readFiles(t *testing.T, r release, path string) {
 	dir, kept := r.unpack(t)
 	p := newProgram(t, path, dir)
 	for line, want := range kept.Commands {
-		if strings.Contains(line, erasedArchive+" ") { // This is the upgrade step in the changelog.
-			line += p.acceptErased()
+		if strings.Contains(line, erasedArchive+" ") && !strings.HasSuffix(line, acceptErased) { // This is the upgrade step in the changelog.
+			line += acceptErased
 		}
 		r.report(t, differences(t, line, want, strings.ReplaceAll(p.run(line), dir+"/", "")))
 	}
