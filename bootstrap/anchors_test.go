@@ -8,6 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func bansNobody(peer.ID) bool { return false }
@@ -135,6 +137,7 @@ func TestAbsentAnchorIsDialledBeforePeersThatHaveNeverFailed(t *testing.T) {
 
 // The servers never dial the node. The strangers take all its outbound slots while the servers are out of reach.
 func TestNodeReturnsToItsAnchorsThroughACrowdOfStrangers(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	const strangers, servers = 50, 2
 	for _, restarts := range []bool{false, true} {
 		inHall(t, 1+strangers+servers, 0, func(t *testing.T, h *hall) {
@@ -185,6 +188,7 @@ func TestNodeReturnsToItsAnchorsThroughACrowdOfStrangers(t *testing.T) {
 }
 
 func TestAnchorsThatHaveLeftAHallAreDialledEveryFiveMinutesUntilTheyAreReplaced(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	inHall(t, 40, 1, func(t *testing.T, h *hall) {
 		l := h.laptops[0]
 		h.run(time.Minute)

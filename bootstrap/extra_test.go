@@ -46,8 +46,9 @@ func TestHundredNodesSettleAndOutliveASplit(t *testing.T) {
 	})
 }
 
-func TestNodeAmong200HasNoMoreConnectionsAfterADay(t *testing.T) {
+func TestNodeAmong200HasNoMoreConnectionsAfterManyHours(t *testing.T) {
 	tier.Need(t, tier.Simulation)
+	hours := tier.Size(6, 24, 24)
 	inHall(t, 200, 1, func(t *testing.T, h *hall) {
 		l := h.laptops[0]
 		settledPeers := func() []peer.ID {
@@ -57,9 +58,9 @@ func TestNodeAmong200HasNoMoreConnectionsAfterADay(t *testing.T) {
 		}
 		h.run(time.Hour)
 		before := settledPeers()
-		h.run(23 * time.Hour)
+		h.run(time.Duration(hours-1) * time.Hour)
 		if after := settledPeers(); len(after) > len(before) || len(after) > maxOtherDials+1 {
-			t.Errorf("the node has %d peers after an hour, and %d after a day", len(before), len(after))
+			t.Errorf("the node has %d peers after an hour, and %d after %d hours", len(before), len(after), hours)
 		}
 		met := 0
 		l.inspect(func(c *Connector, _ time.Time) {
@@ -69,8 +70,8 @@ func TestNodeAmong200HasNoMoreConnectionsAfterADay(t *testing.T) {
 				}
 			}
 		})
-		if met < 50 {
-			t.Errorf("the extra connection has led to only %d peers in a day", met)
+		if met < 50*hours/24 {
+			t.Errorf("the extra connection has led to only %d peers in %d hours", met, hours)
 		}
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestEveryReleasedFormatHasItsMigrations(t *testing.T) {
@@ -83,6 +85,7 @@ func openAndClose(fs vfs.FS, c *toy) error {
 }
 
 func TestMigrationSurvivesPowerLossAtEveryWrite(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	c, watch := newToy(t, "toy"), newCrasher()
 	var tip *block
 	watch.mem, tip = outdated(t, c)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
@@ -159,6 +160,7 @@ func TestHelpWrapsToTheTerminal(t *testing.T) {
 }
 
 func TestEachPageIsAHelpTopic(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for _, topic := range manual.Topics(docs.Pages()) {
 		page, _ := manual.Page(docs.Pages(), topic, 0)
 		if status, out, _ := execute(t, nil, "help", topic); status != exitSuccess || out != page {
@@ -172,6 +174,7 @@ func TestEachPageIsAHelpTopic(t *testing.T) {
 
 // An installed program has no directory docs, so its texts name topics of lp2pnode help.
 func TestTextsPointOnlyToHelpTopics(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	known := append(manual.Topics(docs.Pages()), "all", "record")
 	for _, page := range manualPages {
 		if !slices.Contains(known, page) {

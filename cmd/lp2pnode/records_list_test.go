@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // The widest cells come last, so the layout of each row depends on later ones.
@@ -26,6 +27,7 @@ func longList(n int) *client.RecordPage {
 }
 
 func TestAStreamedListLooksLikeOnePrintedAtOnce(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	atOnce := func(out *printer, f found) {
 		for i, r := range f.Records {
 			if i == 0 {

@@ -327,6 +327,9 @@ func (c *sweepCase) sweep(s *verdictSweep) {
 		demands := []string{"", "current", "complete", "accept", "from", "subject"}
 		if !tier.Asked(tier.Release) {
 			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(4)]}
+			if !tier.Asked(tier.Long) {
+				demands = []string{demands[rng.IntN(2)]}
+			}
 		}
 		for _, demand := range demands {
 			nodes := []string{"up", []string{"down", "off"}[rng.IntN(2)], []string{"behind", "not final"}[rng.IntN(2)]}

@@ -326,8 +326,9 @@ func (s *Sim) requireNoFailures(except ...string) {
 // new node has synced, it reports that and does not mine.
 func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 	tier.Need(t, tier.Simulation)
+	tier.Need(t, tier.Long)
 	quiet := timeToSync(t, 0, Behaviour{})
-	for i, row := range []struct {
+	for _, row := range []struct {
 		behaviour Behaviour
 		bad       int
 	}{
@@ -335,9 +336,6 @@ func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 		{SlowReaders(16_000), 20},
 	} {
 		t.Run(row.behaviour.Name, func(t *testing.T) {
-			if i > 0 {
-				tier.Need(t, tier.Long)
-			}
 			took := timeToSync(t, row.bad, row.behaviour)
 			t.Logf("%d bad peers: synced in %s, without them in %s", row.bad, took, quiet)
 			if took > 3*quiet {

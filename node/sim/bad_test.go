@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -166,6 +167,7 @@ func (p watchedPool) RawTransactions(ids []chain.Hash) [][]byte {
 }
 
 func TestFaultyValidatorsClaimsReachTheNodes(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		var inVain atomic.Int64
 		l := newMixedLedger(t, slotRules, 4, 1, false, func(cfg *Config) {

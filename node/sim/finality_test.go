@@ -66,7 +66,7 @@ func TestBlocksBecomeFinalAtOnce(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			switch {
-			case c.validators == 100 || c.validators > 4 && c.interval == time.Second:
+			case c.validators == 100 || c.validators > 4 && c.interval != interval:
 				tier.Need(t, tier.Long)
 			case c.interval != interval || c.validators != 4:
 				tier.Need(t, tier.Simulation)

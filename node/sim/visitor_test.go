@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -58,6 +59,7 @@ func slowdown(s *Sim) float64 {
 }
 
 func TestFastVisitorDoesNotStallSlowMiners(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	for _, matches := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t)
@@ -80,6 +82,7 @@ func TestFastVisitorDoesNotStallSlowMiners(t *testing.T) {
 }
 
 func TestExistingMinerKeepsItsHashRate(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := newCluster(t)
 		laptop, cpu := addLaptop(s, true)
