@@ -74,6 +74,10 @@ func TestSenderThatDoesNotStayLetsTheNodeCatchUpBeforeItSigns(t *testing.T) {
 		}
 	}}
 	sent := send(t, second.sender(client.SenderConfig{}), noWait, "later")
+	// The sender asks several questions at once, so the last answer that it got may be from before the block.
+	if _, err := second.api.Status(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	if nonce, why := sent[0].Transaction.Nonce, second.api.KnownBehind(); nonce != 1 || why != "" {
 		t.Errorf("want nonce 1 from a node that is no longer behind, got nonce %d and %q", nonce, why)
 	}
