@@ -66,6 +66,8 @@ func launch(program string) (context.Context, func(), error) {
 			chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
 			chromedp.Flag("disable-dev-shm-usage", true), // it is small in containers
 			chromedp.Flag("renderer-process-limit", "2"),
+			// Chromium needs less processor time if it does not talk to these services across processes.
+			chromedp.Flag("in-process-gpu", true), chromedp.Flag("enable-features", "NetworkServiceInProcess2"),
 			chromedp.WSURLReadTimeout(time.Minute))...)
 	ctx, stop := chromedp.NewContext(alloc)
 	return ctx, func() { stop(); stopAlloc() }, chromedp.Do(ctx)
