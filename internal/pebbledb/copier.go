@@ -140,11 +140,12 @@ func (c *Copier) copy(ctx context.Context, src, dst vfs.File, to string, size in
 func (c *Copier) Wait() error { return cmp.Or(c.copying.Wait(), c.syncing.Wait()) }
 
 // Check is Scrub for the copy after it was opened. It reads only the tables that the Copier has not checked.
+// A compaction may remove a table meanwhile, so scrubTable decides about one that is missing.
 func (c *Copier) Check(ctx context.Context, copied *DB) error {
 	tables, err := copied.liveTables()
 	for _, t := range tables {
-		if result, ok := c.checked.Load(t.path); ok {
-			err = cmp.Or(err, result.([1]error)[0], copied.checkSize(t))
+		if result, ok := c.checked.Load(t.path); ok && copied.checkSize(t) == nil {
+			err = cmp.Or(err, result.([1]error)[0])
 		} else if err == nil {
 			err = cmp.Or(ctx.Err(), copied.scrubTable(ctx, t, rate.NewLimiter(rate.Inf, 0)))
 		}
