@@ -13,11 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	ma "github.com/multiformats/go-multiaddr"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
@@ -46,12 +41,14 @@ func TestInvalidChainsHarmNobody(t *testing.T) {
 func TestOneBadPeerOfEachKindHarmsNobody(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, attackConfig(3,
+		cfg := attackConfig(3,
 			BadBlocks(2), Incomplete(), IdleTxStreams(), EndlessOffers(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
 			Orphans(2), Futures(2), Transactions(20, 500), Censors(20, 200), Equivocators(.05), Selfish(.05),
 			SilentStreams(), SlowReaders(16_000), WrongTime(time.Hour), Eclipse(),
-		))
-		s.requireHarmless(s.Attack(2, time.Minute, 2*interval), 1./3, 32)
+		)
+		cfg.BadApart = true
+		s := New(t, cfg)
+		s.requireHarmless(s.Attack(2, time.Minute, 2*interval), 1./3, 16)
 	})
 }
 
@@ -301,11 +298,7 @@ func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 
 // neverDials returns a setting with which a node cannot dial another one, although its peer book and its peers know the address.
 func neverDials(other *Node) func(*node.Config) {
-	addr := ma.StringCast(listenAddr(other.Machine))
-	rank := func(addrs []ma.Multiaddr) []network.AddrDelay {
-		return swarm.NoDelayDialRanker(slices.DeleteFunc(slices.Clone(addrs), addr.Equal))
-	}
-	return func(cfg *node.Config) { cfg.Libp2p = append(cfg.Libp2p, libp2p.SwarmOpts(swarm.WithDialRanker(rank))) }
+	return func(cfg *node.Config) { cfg.Libp2p = append(cfg.Libp2p, neverDialling(other.Machine)) }
 }
 
 // requireNoFailures checks that no node has recorded a failure of another node, except for

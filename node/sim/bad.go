@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -150,7 +151,7 @@ func (b *Bad) assemble(entries []string) error {
 		return err
 	}
 	listen := []ma.Multiaddr{ma.StringCast(listenAddr(b.Machine))}
-	if b.host, err = p2p.NewHost(p2p.HostConfig{Key: key, Agent: "lp2pnode", Listen: listen, Options: b.sim.hostOptions(b.Machine)}); err != nil {
+	if b.host, err = p2p.NewHost(p2p.HostConfig{Key: key, Agent: "lp2pnode", Listen: listen, Options: b.hostOptions()}); err != nil {
 		return err
 	}
 	b.open = append(b.open, b.host)
@@ -175,6 +176,18 @@ func (b *Bad) assemble(entries []string) error {
 		b.behaviour.Streams(b)
 	}
 	return nil
+}
+
+func (b *Bad) hostOptions() []libp2p.Option {
+	options := b.sim.hostOptions(b.Machine)
+	if !b.sim.cfg.BadApart {
+		return options
+	}
+	var machines []*simnet.Machine
+	for _, other := range b.sim.Bad {
+		machines = append(machines, other.Machine)
+	}
+	return append(options, neverDialling(machines...))
 }
 
 // run does what node.Run does.

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
@@ -157,6 +160,18 @@ func (s *Sim) hostOptions(m *simnet.Machine) []libp2p.Option {
 		options = append(options, libp2p.ResourceManager(&network.NullResourceManager{}))
 	}
 	return options
+}
+
+// neverDialling returns an option with which a host cannot dial some machines, even if it knows their addresses.
+func neverDialling(machines ...*simnet.Machine) libp2p.Option {
+	avoided := map[string]bool{}
+	for _, m := range machines {
+		avoided[listenAddr(m)] = true
+	}
+	isAvoided := func(addr ma.Multiaddr) bool { return avoided[addr.String()] }
+	return libp2p.SwarmOpts(swarm.WithDialRanker(func(addrs []ma.Multiaddr) []network.AddrDelay {
+		return swarm.NoDelayDialRanker(slices.DeleteFunc(slices.Clone(addrs), isAvoided))
+	}))
 }
 
 // run runs the open node until stop is called.

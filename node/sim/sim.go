@@ -36,6 +36,10 @@ type Config struct {
 	// as shipped.
 	Bad []Behaviour
 
+	// BadApart keeps the bad peers from dialling each other. They then spend all their bandwidth
+	// on the nodes, and less of the memory that Attack measures is theirs.
+	BadApart bool
+
 	// Lean nodes take less memory. Their disks keep no write-ahead log, so they cannot Crash.
 	// CheckAll does not compare the changes that they report.
 	Lean bool
