@@ -32,9 +32,24 @@ type server struct {
 	stopped bool                 // guarded by mu
 }
 
+// origins has the URL of each server that the tests have started.
+var origins sync.Map
+
+// serveAtNewOrigin starts a server on a port that no earlier one had. The system gives out a port again,
+// and the page would then find the key that another test has left in the browser's storage.
+func serveAtNewOrigin(h http.Handler) *httptest.Server {
+	for {
+		s := httptest.NewServer(h)
+		if _, isUsed := origins.LoadOrStore(s.URL, true); !isUsed {
+			return s
+		}
+		s.Close()
+	}
+}
+
 func newServer(t testing.TB, h http.Handler) *server {
 	s := &server{}
-	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Server = serveAtNewOrigin(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
 		s.mu.Lock()
 		if s.cancels = append(s.cancels, cancel); s.stopped {
