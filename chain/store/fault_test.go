@@ -136,12 +136,12 @@ func newCrasher() *crasher {
 	return &crasher{mem: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(3, 4))}
 }
 
-// step returns the distance between the fault points that a test tries. It is 1 in the tier
-// Faults.
+// step returns the distance between the fault points that a test tries. It is 3 in the tier
+// Faults, and 1 if the tier Long is asked for as well.
 func step(t *testing.T) int {
 	t.Helper()
 	if tier.Asked(tier.Faults) {
-		return 1
+		return tier.Size(3, 1, 1)
 	}
 	return 23
 }

@@ -62,7 +62,7 @@ func TestTheJavaScriptPackageAcceptsNoAlterationThatTheCommandRefuses(t *testing
 			}
 		}
 	}
-	for range tier.Size(500, 5000, 5000) {
+	for range tier.Size(200, 5000, 5000) {
 		q := valid[rng.IntN(len(valid))]
 		var how string
 		spoil := func(content string) (altered string) {

@@ -14,7 +14,7 @@ const (
 	Slow       = "slow"       // need only a processor, but for about a second or more
 	Processes  = "processes"  // start lp2pnode as a process
 	Browser    = "browser"    // open the page in a browser
-	Faults     = "faults"     // walk through every fault point
+	Faults     = "faults"     // walk through fault points
 	Simulation = "simulation" // simulate many nodes, or many minutes
 	LAN        = "lan"        // create network namespaces
 	Disk       = "disk"       // mount small file systems

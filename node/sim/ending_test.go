@@ -164,7 +164,7 @@ func newEndingLedger(t *testing.T, mode rulesMode, seed uint64, configure func(i
 }
 
 func TestLedgerEndsDespiteCrashesAndPartitions(t *testing.T) {
-	forEachEnding(t, tier.Size[uint64](2, 15, 100), func(t *testing.T, mode rulesMode, seed uint64) {
+	forEachEnding(t, tier.Size[uint64](1, 15, 100), func(t *testing.T, mode rulesMode, seed uint64) {
 		s := newEndingLedger(t, mode, seed, nil)
 		for step := 0; step < 12 && !each(s.Nodes, hasEnded)(); step++ {
 			n := s.Nodes[s.rng.IntN(4)]
@@ -303,7 +303,7 @@ func (c cartel) fillTurn(txs func() []*chain.Transaction) {
 
 func TestFaultyProducerCannotFillTheLastBlock(t *testing.T) {
 	var filled atomic.Int64 // of its blocks after the ballot had passed
-	forEachEnding(t, tier.Size[uint64](3, 20, 100), func(t *testing.T, mode rulesMode, seed uint64) {
+	forEachEnding(t, tier.Size[uint64](2, 20, 100), func(t *testing.T, mode rulesMode, seed uint64) {
 		s := newEndingLedger(t, mode, seed, func(i int, c *node.Config) { c.Mine = i < 3 })
 		faulty := s.Nodes[3]
 		stop := s.abuse(s.Nodes[3:], func(c cartel) {

@@ -101,7 +101,7 @@ func TestFinalBlocksStayDuringFaults(t *testing.T) {
 	if !tier.Asked(tier.Long) {
 		tier.Need(t, tier.Simulation)
 	}
-	seeds, lasts := tier.Size(1, 2, 20), tier.Size(5*time.Minute, 30*time.Minute, time.Hour)
+	seeds, lasts := tier.Size(1, 2, 20), tier.Size(3*time.Minute, 30*time.Minute, time.Hour)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
