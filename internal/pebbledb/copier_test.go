@@ -14,7 +14,24 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
-// checkCopy copies a database whose two tables overlap, opens the copy, and returns the result of its check.
+// openCopy copies a database whose two tables overlap to dir, and opens the copy.
+func openCopy(t *testing.T, disk vfs.FS) (*pebbledb.Copier, *pebbledb.DB) {
+	t.Helper()
+	tune := func(o *pebble.Options) { o.DisableAutomaticCompactions, o.DisableTableStats = true, true }
+	source, err := pebbledb.Open(disk, "/source", pebbledb.Options{Create: true, Tune: tune})
+	succeed(t, err)
+	for range 2 {
+		succeed(t, put(source, 100, "a", "z"), source.Flush())
+	}
+	copier := pebbledb.NewCopier(disk, nil)
+	succeed(t, source.CopyWith(t.Context(), dir, copier), source.Close())
+	copied, err := pebbledb.Open(disk, dir, pebbledb.Options{Tune: tune})
+	succeed(t, err)
+	t.Cleanup(func() { succeed(t, copied.Close()) })
+	return copier, copied
+}
+
+// checkCopy returns the result of the check of a sound copy.
 // It calls meanwhile when the check has listed the tables and turns to the first one.
 func checkCopy(t *testing.T, meanwhile func(copied *pebbledb.DB, disk vfs.FS, table string)) error {
 	t.Helper()
@@ -28,19 +45,9 @@ func checkCopy(t *testing.T, meanwhile func(copied *pebbledb.DB, disk vfs.FS, ta
 		}
 		return nil
 	}))
-	tune := func(o *pebble.Options) { o.DisableAutomaticCompactions, o.DisableTableStats = true, true }
-	source, err := pebbledb.Open(disk, dir, pebbledb.Options{Create: true, Tune: tune})
-	succeed(t, err)
-	for range 2 {
-		succeed(t, put(source, 100, "a", "z"), source.Flush())
-	}
-	copier := pebbledb.NewCopier(disk, nil)
-	succeed(t, source.CopyWith(t.Context(), "/copy", copier), source.Close())
-	copied, err := pebbledb.Open(disk, "/copy", pebbledb.Options{Tune: tune})
-	succeed(t, err)
-	defer func() { succeed(t, copied.Close()) }()
+	copier, copied := openCopy(t, disk)
 	toCheck.Store(copied)
-	err = copier.Check(t.Context(), copied)
+	err := copier.Check(t.Context(), copied)
 	if toCheck.Load() != nil {
 		t.Error("the check has looked at no table")
 	}
@@ -72,5 +79,16 @@ func TestCopyFailsItsCheckIfATableIsLostOrCut(t *testing.T) {
 		if !errors.Is(err, pebbledb.ErrDamaged) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a table that %s", err, want)
 		}
+	}
+}
+
+func TestCheckReadsATableThatTheCopyHasWrittenItself(t *testing.T) {
+	disk := vfs.NewMem()
+	copier, copied := openCopy(t, disk)
+	succeed(t, put(copied, 100, "m"), copied.Flush(), copier.Check(t.Context(), copied))
+	table := newestFile(t, disk, ".sst")
+	damage(t, disk, table)
+	if err := copier.Check(t.Context(), copied); !errors.Is(err, pebbledb.ErrDamaged) || !strings.Contains(err.Error(), table) {
+		t.Errorf("got %v, want damage in %s", err, table)
 	}
 }
