@@ -171,10 +171,14 @@ func (c *cli) editRepairedDirectory(access node.Access, edit func(*node.Director
 
 // stopFirst replaces the error for a directory in use.
 func stopFirst(err error) error {
-	if locked, ok := errors.AsType[*store.LockedError](err); ok {
-		return fmt.Errorf("data directory %s is in use by process %d: stop it first", locked.Dir, locked.Holder.PID)
+	locked, ok := errors.AsType[*store.LockedError](err)
+	switch {
+	case !ok:
+		return err
+	case locked.Holder.PID == 0: // only a node leaves its process ID
+		return fmt.Errorf("data directory %s is in use by another process: stop it first", locked.Dir)
 	}
-	return err
+	return fmt.Errorf("data directory %s is in use by process %d: stop it first", locked.Dir, locked.Holder.PID)
 }
 
 // checkUnlocked returns an error if another node uses the data directory. It writes nothing

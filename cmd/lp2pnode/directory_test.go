@@ -78,3 +78,17 @@ func TestDirectoryIsServedWithoutANode(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A command that holds the lock leaves no process ID in the directory, as a node does.
+func TestDirectoryInUseByACommandNamesNoProcessID(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := store.LockDir(dir, vfs.Default)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	_, err = store.LockDir(dir, vfs.Default)
+	if got, want := stopFirst(err).Error(), "data directory "+dir+" is in use by another process: stop it first"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
