@@ -1,7 +1,7 @@
 # Builds in the golang image and ships one static binary. Any builder will do,
-# with BuildKit or without. The tag names the newest patch of Go 1.26, because a
-# cached golang:1.26 may be older than go.mod allows and does not fetch another toolchain.
-FROM golang:1.26.12 AS build
+# with BuildKit or without. The tag names the newest patch of Go 1.27, because a
+# cached golang:1.27 may be older than go.mod allows and does not fetch another toolchain.
+FROM golang:1.27.5 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

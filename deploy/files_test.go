@@ -59,15 +59,14 @@ func TestUnitRunsOnlyProgramsThatEverySystemHas(t *testing.T) {
 // A job that names a patch of Go, or takes it from go.mod, misses the later fixes.
 func TestWorkflowBuildsWithTheNewestPatchOfGo(t *testing.T) {
 	const workflow = "../.github/workflows/ci.yml"
-	oldest := findAll(t, "../go.mod", `(?m)^go (\d+\.\d+)`)[0]
-	newest := findAll(t, "../.ci/run", `(?m)^newest_go=go(\d+\.\d+)`)[0]
+	want := findAll(t, "../go.mod", `(?m)^go (\d+\.\d+)`)
 	versions := findAll(t, workflow, `go-version: "([\d.]+)", check-latest: true`)
 	if all := findAll(t, workflow, `uses: (actions/setup-go)`); len(all) != len(versions) {
 		t.Errorf("want go-version and check-latest in all %d jobs, got them in %d", len(all), len(versions))
 	}
-	slices.Sort(versions)
-	if want := slices.Compact([]string{oldest, newest}); !slices.Equal(slices.Compact(versions), want) {
-		t.Errorf("want jobs with Go %v, got %v", want, versions)
+	versions = append(versions, findAll(t, "../Dockerfile", `(?m)^FROM golang:(\d+\.\d+)`)...)
+	if !slices.Equal(slices.Compact(versions), want) {
+		t.Errorf("want Go %v in the jobs and the Dockerfile, got %v", want, versions)
 	}
 }
 

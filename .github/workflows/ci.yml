@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0} # tests build earlier releases from the history
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - uses: actions/setup-node@v6
         with: {node-version: "24.22.2"}
       - run: npm install --global typescript@6.0.3
@@ -40,25 +40,21 @@ jobs:
       - run: git config --global core.autocrlf true # as Git for Windows does
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - uses: actions/setup-node@v6
         with: {node-version: "24.22.2"}
       - run: go test ./...
       - run: go test -count=1 -v -timeout 30m ./deploy/platforms
         env: {LP2P_TEST: processes}
 
-  newest-go:
+  # Only Node.js 20 and earlier ignore what follows a gzip file, which the package has to notice by itself.
+  old-node:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.27", check-latest: true}
-      - uses: actions/setup-node@v6
-        with: {node-version: "24.22.2"}
-      - run: go test ./...
-        env: {LP2P_TEST: slow}
-      # Only Node.js 20 and earlier ignore what follows a gzip file, which the package has to notice by itself.
       - uses: actions/setup-node@v6
         with: {node-version: "20.20.2"}
       - run: go test -count=1 ./cmd/lp2pnode -run JavaScriptPackage
@@ -69,7 +65,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
   # govulncheck examines neither the Go of the Dockerfile nor fixes that have no advisory. This job
@@ -80,7 +76,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - name: The Dockerfile names the newest patch of Go
         run: |
           newest=$(go env GOVERSION)
@@ -95,14 +91,14 @@ jobs:
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [check, quick, newest-go, vulnerabilities]
+    needs: [check, quick, old-node, vulnerabilities]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends mkdocs mkdocs-material
       - name: Build and sign the release
         env: {KEY: "${{ secrets.RELEASE_SIGNING_KEY }}"}

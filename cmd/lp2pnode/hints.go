@@ -29,7 +29,7 @@ type hint struct {
 // hints is the table of all hints. If several match an error, the first has priority.
 var hints = []hint{
 	{hasType[*client.FeeError], adviseFee, exitFailure},
-	{hasType[x509.UnknownAuthorityError], advise("if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"), exitFailure},
+	{hasType[x509.UnknownAuthorityError], advise("if the node has a private certificate authority, name its file in SSL_CERT_FILE, or add it to those of the system"), exitFailure},
 	{hasType[x509.SystemRootsError], advise("check that the system's CA bundle, or the one in SSL_CERT_FILE, is a readable file"), exitFailure},
 	{hasType[x509.HostnameError], advise("use a host name that the certificate contains"), exitFailure},
 	{hasType[*tls.CertificateVerificationError], advise("check this machine's clock, and ask the server's operator for a valid certificate"), exitFailure},

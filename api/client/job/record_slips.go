@@ -41,7 +41,7 @@ func (r *recording) checkNamedFile() error {
 func (r *recording) refuseMisses(check *walk.IgnoreCheck) error {
 	for _, miss := range check.Misses() {
 		if !miss.Doubtful || r.Embed {
-			return errorf(CodeIgnored, "nothing is recorded: %w", miss)
+			return errorf(CodeIgnored, "nothing is recorded: %w", *miss)
 		}
 	}
 	for _, miss := range check.Misses() {

@@ -1,6 +1,6 @@
 module stockproof
 
-go 1.26
+go 1.27
 
 require (
 	filippo.io/torchwood v0.9.0
