@@ -2,10 +2,9 @@ package chain_test
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )

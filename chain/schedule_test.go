@@ -2,11 +2,10 @@ package chain_test
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )

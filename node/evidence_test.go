@@ -2,9 +2,8 @@ package node
 
 import (
 	"crypto/ed25519"
+	"encoding/json/v2"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )

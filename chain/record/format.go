@@ -2,11 +2,10 @@ package record
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"regexp"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/internal/input"
 )

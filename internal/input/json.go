@@ -3,11 +3,10 @@ package input
 import (
 	"bufio"
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Scanner reads JSON Lines from a text as [NewReader] decodes it. It skips blank lines, and joins

@@ -5,14 +5,13 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json"
 )
 
 const (

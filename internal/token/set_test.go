@@ -1,13 +1,12 @@
 package token
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 )
 
 func valid(t *testing.T, s *Set, secret string) bool {
