@@ -291,7 +291,7 @@ func scrypt(t testing.TB, words string, work int) age.Recipient {
 }
 
 func TestUnsupportedKeysAreRejectedWithReason(t *testing.T) {
-	x25519, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func TestUnsupportedKeysAreRejectedWithReason(t *testing.T) {
 		"address":           {string(good.Address()), keys.ErrNotKey, "not a private key"},
 		"too long":          {strings.Repeat("5c", keys.MaxBytes), keys.ErrNotKey, "at most 8192 bytes"},
 		"no key inside age": {sealFor(t, "hello", scrypt(t, "secret", 2)), keys.ErrNotKey, "want age text, base64"},
-		"for a recipient":   {sealFor(t, good.Text(), x25519.Recipient()), keys.ErrNotKey, "not with a passphrase"},
+		"for a recipient":   {sealFor(t, good.Text(), identity.Recipient()), keys.ErrNotKey, "not with a passphrase"},
 		"other passphrase":  {sealFor(t, good.Text(), scrypt(t, "sesame", 2)), keys.ErrWrongPassphrase, "wrong passphrase"},
 		"too much work":     {sealFor(t, good.Text(), scrypt(t, "secret", 7)), keys.ErrNotKey, "work factor too large"},
 		"broken armor":      {broken, keys.ErrNotKey, "cannot decrypt its age text"},
