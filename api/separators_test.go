@@ -7,7 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// TestLineSeparatorsStayCanonical has the characters that encoding/json escapes from Go 1.27 on.
+// TestLineSeparatorsStayCanonical has the characters that encoding/json escapes, but canonical JSON does not.
 func TestLineSeparatorsStayCanonical(t *testing.T) {
 	const text = "one\u2028two\u2029<three>\ufffd"
 	n := newNode(t)

@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
@@ -93,7 +94,7 @@ type fields = map[string]any
 // when standard output is flushed.
 func (c *cli) emit(result any) {
 	if c.results != nil {
-		_ = newEncoder(c.results).Encode(c.withCutOff(result))
+		_ = jsonout.Write(c.results, c.withCutOff(result))
 	}
 }
 

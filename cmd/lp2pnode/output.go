@@ -1,7 +1,7 @@
 package main
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"strings"
@@ -23,15 +23,8 @@ func shorten(text string, most int) string {
 	return text
 }
 
-// newEncoder returns an encoder that leaves canonical JSON as it is.
-func newEncoder(out io.Writer) *json.Encoder { return jsonout.NewEncoder(out) }
-
 // printJSON prints v indented.
-func printJSON(out io.Writer, v any) error {
-	enc := newEncoder(out)
-	enc.SetIndent("", "  ")
-	return enc.Encode(v)
-}
+func printJSON(out io.Writer, v any) error { return jsonout.Write(out, v, jsontext.WithIndent("  ")) }
 
 // timestampText shows Unix milliseconds as local time.
 func timestampText(ms uint64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
 // errLimitReached ends a stream that has printed the records of --limit.
@@ -63,7 +64,7 @@ func (l *listing) printStreamed(ctx context.Context, r export.Record) error {
 		}
 	}
 	if l.json {
-		if err := newEncoder(l.out).Encode(l.withCutOff(r)); err != nil {
+		if err := jsonout.Write(l.out, l.withCutOff(r)); err != nil {
 			return err
 		}
 	} else if l.out.isTerminal() { // A position has to stay whole, which leaves no room for columns.

@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/spool"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
 // heldListBytes is how much of a list stays in memory. A shorter list is printed only if it is complete.
@@ -67,9 +69,7 @@ func (l *recordList) addJSON(r client.RecordEntry) error {
 	} else {
 		l.text.WriteString(",\n" + indent)
 	}
-	enc := newEncoder(&l.text)
-	enc.SetIndent(indent, "  ")
-	if err := enc.Encode(r); err != nil {
+	if err := jsonout.Write(&l.text, r, jsontext.WithIndentPrefix(indent), jsontext.WithIndent("  ")); err != nil {
 		return err
 	}
 	l.text.Truncate(l.text.Len() - len("\n"))

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
 func newWatch(c *cli) *cobra.Command {
@@ -148,7 +149,7 @@ func printEvent(c *cli, e *client.Event, w watched) error {
 }
 
 func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
-	return newEncoder(c.out).Encode(c.withCutOff(struct {
+	return jsonout.Write(c.out, c.withCutOff(struct {
 		Event client.EventKind `json:"event"`
 		ID    string           `json:"id,omitempty"`
 		Data  any              `json:"data"`

@@ -2,7 +2,7 @@ package jsonout
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"testing"
 	"unicode/utf8"
 
@@ -20,7 +20,7 @@ func FuzzCanonicalBytesStay(f *testing.F) {
 		}
 		raw := canonical.AppendString(nil, text)
 		var out bytes.Buffer
-		if err := NewEncoder(&out).Encode([]any{json.RawMessage(raw), text}); err != nil {
+		if err := Write(&out, []any{jsontext.Value(raw), text}); err != nil {
 			t.Fatal(err)
 		}
 		if want := "[" + string(raw) + "," + string(raw) + "]\n"; out.String() != want {
@@ -31,9 +31,7 @@ func FuzzCanonicalBytesStay(f *testing.F) {
 
 func TestBadUTF8IsReplacedInOneWay(t *testing.T) {
 	var out bytes.Buffer
-	enc := NewEncoder(&out)
-	enc.SetIndent("", " ")
-	if err := enc.Encode([]string{"a\xff\u2028"}); err != nil || out.String() != "[\n \"a\ufffd\u2028\"\n]\n" {
+	if err := Write(&out, []string{"a\xff\u2028"}, jsontext.WithIndent(" ")); err != nil || out.String() != "[\n \"a\ufffd\u2028\"\n]\n" {
 		t.Errorf("got %q, %v", out.String(), err)
 	}
 }

@@ -163,7 +163,7 @@ func TestLineOfAnEntryHasTheJSONOfItsType(t *testing.T) {
 	tx := client.Transaction{Transaction: someTransaction}
 	for _, e := range []entry{{}, {Request: chain.Hash{1}, Digest: chain.Hash{2}, Transaction: tx, Lost: chain.Hash{3}, ID: chain.Hash{4}, Time: 5}} {
 		var text bytes.Buffer
-		if err := jsonout.NewEncoder(&text).Encode(e); err != nil {
+		if err := jsonout.Write(&text, e); err != nil {
 			t.Fatal(err)
 		}
 		want := fmt.Sprintf("before%08x %s", crc32.ChecksumIEEE(bytes.TrimSpace(text.Bytes())), &text)
