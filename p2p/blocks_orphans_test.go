@@ -3,7 +3,6 @@ package p2p
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -32,8 +31,7 @@ func TestOrphansWaitOnlyInLimitedNumberAndTime(t *testing.T) {
 		if !<-results {
 			t.Error("an orphan was dropped although its parent has come")
 		}
-		time.Sleep(orphanWait)
-		synctest.Wait()
+		synctest.Sleep(orphanWait)
 		if got := len(results); got != limit-1 {
 			t.Errorf("want %d orphans to be dropped after %s, got %d", limit-1, orphanWait, got)
 		}

@@ -36,8 +36,7 @@ func TestHangupStopsAServiceOnlyTogetherWithItsTerminal(t *testing.T) {
 				go p.handleHangups(t.Context(), hangups, kind, isGone)
 				time.Sleep(signalAt)
 				hangups <- syscall.SIGHUP
-				time.Sleep(time.Minute)
-				synctest.Wait()
+				synctest.Sleep(time.Minute)
 				said := stderr.String()
 				if hasStopped := len(p.stops) > 0; hasStopped != c.stops || strings.Contains(said, "the terminal was closed") != c.stops {
 					t.Errorf("%s: stopped: %t, with %q", name, hasStopped, said)

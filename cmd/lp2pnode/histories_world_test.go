@@ -193,8 +193,7 @@ func (v *virtualNetwork) close() {
 	for _, n := range v.nodes {
 		n.stop()
 	}
-	time.Sleep(time.Minute) // The last probes of the clients end.
-	synctest.Wait()
+	synctest.Sleep(time.Minute) // The last probes of the clients end.
 }
 
 // adopt restarts a node with a recovery.

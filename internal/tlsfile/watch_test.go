@@ -44,8 +44,7 @@ func TestEndOfACertificateIsLoggedWithoutAnyConnection(t *testing.T) {
 		go c.Watch(t.Context())
 		after := func(d time.Duration, expiring, expired int) {
 			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			if text := log.String(); strings.Count(text, "tls_expiring") != expiring || strings.Count(text, "tls_expired") != expired {
 				t.Fatalf("want %d warnings and %d errors, got %s", expiring, expired, text)
 			}

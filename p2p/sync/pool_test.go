@@ -73,8 +73,7 @@ func TestRejectedTransactionsDoNotBlockOthers(t *testing.T) {
 		last := p.pool[count-1].ID()
 		n.ledger.accepts = func(tx *chain.Transaction) bool { return tx.ID() == last }
 		n.pullFrom(p)
-		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		if got := n.ledger.TransactionIDs(0); len(got) != 1 || got[0] != last {
 			t.Errorf("got transactions %v in the pool, want only %s", got, last)
 		}

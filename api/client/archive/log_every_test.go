@@ -45,19 +45,19 @@ func TestEveryLimitsHowOftenABusyLogGetsABatch(t *testing.T) {
 				_, err := archive.RecordLog(ctx, n, log, filepath.Join(dir, "r.jsonl"), archive.Options{Follow: true, Every: row.every})
 				ended <- err
 			}()
-			logtest.Pass(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			wantError(t, os.Rename(log, log+".1"), nil)
 			logtest.AppendTo(log, "second\n")
-			logtest.Pass(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			before, _ := count()
 			for i := range 60 {
 				logtest.AppendTo(filepath.Join(dir, row.busy), fmt.Sprintln("line", i))
-				logtest.Pass(time.Second)
+				synctest.Sleep(time.Second)
 			}
 			if after, _ := count(); after-before < row.least || after-before > row.most {
 				t.Errorf("%+v: got %d batches", row, after-before)
 			}
-			logtest.Pass(row.every + 5*time.Second)
+			synctest.Sleep(row.every + 5*time.Second)
 			_, lines := count()
 			want(t, lines, 62)
 			stop()

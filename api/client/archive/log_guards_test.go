@@ -47,7 +47,7 @@ func TestRefusingSignerIsAskedWithGrowingPauses(t *testing.T) {
 		}()
 		for range 200 {
 			must(io.WriteString(program, "a line\n"))
-			logtest.Pass(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 		}
 		want(t, s.asked.Load(), 7) // with pauses of 5 s to 160 s
 		s.refuses.Store(false)

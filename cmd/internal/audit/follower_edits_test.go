@@ -17,7 +17,7 @@ import (
 // logDay writes the line of a day, and leaves a follower the time to record it.
 func (d *disk) logDay() {
 	d.append(d.present(), fmt.Sprintln("day", len(d.files)))
-	logtest.Pass(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 }
 
 func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
@@ -35,7 +35,7 @@ func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
 						}
 						scheme.rotate(d)
 					}
-					logtest.Pass(10 * time.Second)
+					synctest.Sleep(10 * time.Second)
 					edited := d.files[0].path
 					must(0, os.WriteFile(edited, []byte("forged\n"), 0o600))
 					if touch(edited); stopped {

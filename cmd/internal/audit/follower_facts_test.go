@@ -42,7 +42,7 @@ func (s site) follow() (stop func() string) { return logtest.Following(s.t, s.di
 func (s site) log(name, text string) {
 	logtest.AppendTo(s.path(name), text)
 	touch(s.path(name))
-	logtest.Pass(40 * time.Second)
+	synctest.Sleep(40 * time.Second)
 }
 
 func (s site) rotate(to, next string) {
@@ -141,7 +141,7 @@ func TestAnErasureIsNoRestart(t *testing.T) {
 			if c.stopped {
 				stop = s.follow()
 			}
-			logtest.Pass(40 * time.Second)
+			synctest.Sleep(40 * time.Second)
 			s.log("app.log", "e\n")
 			stop()
 			want(s.t, logtest.SeriesOf(s.t, s.path("r.jsonl")), "first rotated rotated")

@@ -69,7 +69,7 @@ func TestFollowerAdoptsNoCopyInADatedDirectory(t *testing.T) {
 		reports := logtest.Following(t, dir, n)
 		d.logDay()
 		scheme.rotate(d)
-		logtest.Pass(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		logtest.Write(t, dir, map[string]string{"2026-12-31/" + filepath.Base(d.files[0].path): d.files[0].text})
 		logtest.WantPart(t, reports(), "2026-12-31", "is not recorded")
 		want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), "first")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -113,7 +114,7 @@ func (d *disk) pack(f *logFile, keepTime bool) {
 	}
 	path, modified, packed := f.path+d.suffix, must(os.Stat(f.path)).ModTime(), compress(d.suffix, f.text)
 	logtest.AppendTo(path, packed[:len(packed)/2])
-	logtest.Pass(300 * time.Millisecond)
+	synctest.Sleep(300 * time.Millisecond)
 	logtest.AppendTo(path, packed[len(packed)/2:])
 	if d.touch(path); keepTime {
 		must(0, os.Chtimes(path, modified, modified))
@@ -209,7 +210,7 @@ var rotations = append([]rotation{
 		old.names = append(old.names, old.path)
 		logtest.AppendTo(old.path, old.text)
 		d.touch(old.path)
-		logtest.Pass(300 * time.Millisecond)
+		synctest.Sleep(300 * time.Millisecond)
 		d.create("app.log")
 		d.pack(old, true)
 	}},
@@ -234,7 +235,7 @@ var rotations = append([]rotation{
 		old.path = filepath.Join(d.dir, name+d.suffix)
 		old.names = append(old.names, old.path)
 		logtest.AppendTo(old.path, packed[:len(packed)/2])
-		logtest.Pass(4 * time.Second)
+		synctest.Sleep(4 * time.Second)
 		logtest.AppendTo(old.path, packed[len(packed)/2:])
 		touch(old.path)
 		must(0, os.Remove(temporary))

@@ -125,7 +125,7 @@ func (s *followed) kill() {
 	s.dying = 1 + s.IntN(8)
 	s.mu.Unlock()
 	s.rotate()
-	logtest.Pass(time.Duration(s.IntN(8000)) * time.Millisecond)
+	synctest.Sleep(time.Duration(s.IntN(8000)) * time.Millisecond)
 	s.mu.Lock()
 	s.die()
 	s.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *followed) write() {
 		line := fmt.Sprintf("%x %s\n", s.Uint64(), strings.Repeat("x", s.IntN(2)*s.IntN(900)))
 		cut := s.IntN(len(line))
 		s.append(s.present(), line[:cut])
-		logtest.Pass(time.Duration(1+s.IntN(300)) * time.Millisecond)
+		synctest.Sleep(time.Duration(1+s.IntN(300)) * time.Millisecond)
 		s.append(s.present(), line[cut:])
 	}
 }
@@ -164,7 +164,7 @@ func (s *followed) rotate() {
 	// The heading stands alone for long enough to be seen. By docs/logs.md, the removal of such a file may go unnoticed.
 	if s.headers && s.scheme.isOrdinarySetup() && s.keep == keepAll {
 		s.append(s.present(), header)
-		logtest.Pass(8 * time.Second)
+		synctest.Sleep(8 * time.Second)
 	}
 	if s.IntN(4) > 0 || len(s.script) > 0 {
 		s.write()
@@ -181,7 +181,7 @@ func (s *followed) live() {
 	}
 	s.write()
 	s.start()
-	logtest.Pass(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 	type event struct {
 		name string
 		do   func()
@@ -196,7 +196,7 @@ func (s *followed) live() {
 		{"kill", s.kill},
 		{"outage", func() { s.Away.Store(true) }},
 		{"node", func() { s.Away.Store(false) }},
-		{"quiet", func() { logtest.Pass(20 * time.Second) }},
+		{"quiet", func() { synctest.Sleep(20 * time.Second) }},
 	}
 	for i := range cmp.Or(len(s.script), 14) {
 		at := s.IntN(len(events))
@@ -206,12 +206,12 @@ func (s *followed) live() {
 		event := events[at]
 		s.events = append(s.events, event.name)
 		event.do()
-		logtest.Pass(time.Duration(s.IntN(4000)) * time.Millisecond)
+		synctest.Sleep(time.Duration(s.IntN(4000)) * time.Millisecond)
 	}
 	s.Away.Store(false)
 	s.write()
 	s.start()
-	logtest.Pass(time.Duration(2+len(s.files)) * 10 * time.Second)
+	synctest.Sleep(time.Duration(2+len(s.files)) * 10 * time.Second)
 	s.halt()
 }
 

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
 // copyHome returns a copy of the present machine, whose follower does not run yet.
@@ -42,7 +42,7 @@ func (h *history) clone(n int) {
 	h.twin = h.copyHome()
 	h.homes = append(h.homes, h.twin)
 	h.switchToTwin(0)
-	logtest.Pass(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	if n%2 == 0 { // the log forks at once
 		h.switchToTwin(0)
 		h.pass()

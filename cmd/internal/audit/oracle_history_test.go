@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -134,7 +135,7 @@ func play(n, next *memoryNode, dir string, s setup, steps []step) *history {
 }
 
 // pass gives the follower time for a line.
-func (h *history) pass() { logtest.Pass(2100 * time.Millisecond) }
+func (h *history) pass() { synctest.Sleep(2100 * time.Millisecond) }
 
 func (h *history) keepEarlyCopy() {
 	h.copies = append(h.copies, earlyCopy{evidenceOf(h.home), h.node.Ledger().Tip().Tip.Height})
@@ -145,7 +146,7 @@ func (h *history) pause() {
 	h.pass()
 	h.keepEarlyCopy()
 	h.moments = append(h.moments, time.Now())
-	logtest.Pass(10 * time.Millisecond)
+	synctest.Sleep(10 * time.Millisecond)
 }
 
 func (h *history) record(ctx context.Context, at *home, o job.RecordOptions) error {
@@ -163,7 +164,7 @@ func (h *history) follow(at *home) (cancel func()) {
 	ended := make(chan error)
 	o := job.RecordOptions{Path: at.log, Receipt: receipt, Subject: at.name, Options: archive.Options{Follow: true}}
 	go func() { ended <- h.record(ctx, at, o) }()
-	logtest.Pass(time.Millisecond)
+	synctest.Sleep(time.Millisecond)
 	return func() {
 		stop()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
@@ -191,7 +192,7 @@ func (h *history) stop() {
 func (h *history) finish() {
 	h.resume()
 	for tries := 0; tries < 20 && !h.hasCaughtUp(); tries++ {
-		logtest.Pass(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 	}
 	h.stop()
 }
@@ -285,7 +286,7 @@ func (h *history) rotate() {
 	if old = h.rotated(); h.compress > 0 && len(old) >= h.compress {
 		h.compressLog(old[len(old)-h.compress])
 	}
-	logtest.Pass(3 * time.Second)
+	synctest.Sleep(3 * time.Second)
 }
 
 func (h *history) compressLog(f *logFile) {
@@ -301,7 +302,7 @@ func (h *history) compressLog(f *logFile) {
 	for pass := range 3 {
 		check(os.WriteFile(plain, bytes.Repeat([]byte{0x80 + byte(pass), 0xf7, '\n', 0x9c}, len(f.text)), 0o600))
 		touch(plain)
-		logtest.Pass(900 * time.Millisecond)
+		synctest.Sleep(900 * time.Millisecond)
 	}
 	check(os.Remove(plain))
 }

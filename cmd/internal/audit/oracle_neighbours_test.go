@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
 func (h *history) newNeighbour(key ed25519.PrivateKey) *home {
@@ -41,12 +41,12 @@ func (h *history) recordNeighbour(n int) {
 	}
 	h.neighbours = append(h.neighbours, neighbour)
 	cancel := h.follow(neighbour)
-	logtest.Pass(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	if n/4%3 == 1 {
 		cancel()
 		h.loseReceiptsOf(neighbour)
 		cancel = h.follow(neighbour)
-		logtest.Pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 	}
 	rotateNeighbour(neighbour)
 	cancel()
@@ -65,7 +65,7 @@ func rotateNeighbour(neighbour *home) {
 	d.move(d.present(), day(len(d.files)).Format("app.log-20060102"))
 	d.create("app.log")
 	d.append(d.present(), fmt.Sprintln("next door on day", len(d.files)))
-	logtest.Pass(5 * time.Second)
+	synctest.Sleep(5 * time.Second)
 }
 
 // continueNeighbour lets an earlier neighbour with a key of its own go on, so that its log reaches into other periods.
@@ -86,7 +86,7 @@ func (h *history) continueNeighbour(n int) {
 	}
 	neighbour.append(neighbour.present(), "more next door\n")
 	cancel := h.follow(neighbour)
-	logtest.Pass(3 * time.Second)
+	synctest.Sleep(3 * time.Second)
 	if n/9%2 == 1 {
 		rotateNeighbour(neighbour)
 	}
@@ -104,11 +104,11 @@ func (h *history) recordNamesake(n int) {
 	neighbour.name = h.names[0]
 	h.neighbours = append(h.neighbours, neighbour)
 	cancel := h.follow(neighbour)
-	logtest.Pass(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	cancel()
 	neighbour.name = strings.Repeat(filepath.Base(neighbour.root), n%2)
 	cancel = h.follow(neighbour)
-	logtest.Pass(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	h.nameSharedUpTo = time.Now()
 	rotateNeighbour(neighbour)
 	cancel()

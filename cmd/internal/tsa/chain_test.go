@@ -118,8 +118,7 @@ func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 		}
 		after := func(d time.Duration, ready bool, warnings, errors int, metrics ...string) {
 			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			post(tsatest.Query(crypto.SHA256, "x"))
 			if got := log.String(); extension.Ready() != ready || strings.Count(got, `expires soon" certificate="CN=issuer"`) != warnings || strings.Count(got, "level=ERROR") != errors {
 				t.Errorf("want ready %v, %d warnings and %d errors, got %v:\n%s", ready, warnings, errors, extension.Ready(), got)
@@ -170,8 +169,7 @@ func TestOperatorLearnsOfADoubtfulIssuerThatTakesOver(t *testing.T) {
 		registry.MustRegister(extension.Metrics...)
 		go extension.Run(t.Context())
 		for want := range 2 {
-			time.Sleep(40 * time.Minute)
-			synctest.Wait()
+			synctest.Sleep(40 * time.Minute)
 			out := httptest.NewRecorder()
 			promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(out, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 			if strings.Count(log.String(), "clients may reject") != want || !strings.Contains(out.Body.String(), fmt.Sprintln(metricPrefix+"certificate_warnings", want)) {

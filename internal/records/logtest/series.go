@@ -19,12 +19,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
-// Pass lets virtual time go by, until all other goroutines wait.
-func Pass(d time.Duration) {
-	<-time.After(d)
-	synctest.Wait()
-}
-
 // Following runs a follower of app.log in a directory, and returns what it reports.
 func Following(t *testing.T, dir string, s archive.Sender) (reports func() string) {
 	ctx, cancel := context.WithCancel(t.Context())
@@ -36,9 +30,9 @@ func Following(t *testing.T, dir string, s archive.Sender) (reports func() strin
 		})
 		ended <- err
 	}()
-	Pass(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 	return func() string {
-		Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("the follower has ended with %v", err)

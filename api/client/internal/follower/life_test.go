@@ -140,7 +140,7 @@ func (l *life) kill(powerLoss bool) {
 		l.mu.Lock()
 		l.dying = l.IntN(2) == 0
 		l.mu.Unlock()
-		logtest.Pass(time.Duration(l.IntN(2000)) * time.Millisecond)
+		synctest.Sleep(time.Duration(l.IntN(2000)) * time.Millisecond)
 		l.mu.Lock()
 		l.die()
 		l.mu.Unlock()
@@ -212,7 +212,7 @@ func (l *life) rotate() {
 	if late {
 		l.writing = last
 		for range l.IntN(3) {
-			logtest.Pass(time.Duration(l.IntN(9000)) * time.Millisecond)
+			synctest.Sleep(time.Duration(l.IntN(9000)) * time.Millisecond)
 			l.log(l.IntN(2) == 0)
 		}
 	}
@@ -243,7 +243,7 @@ func (l *life) step() {
 	event := events[l.IntN(len(events))]
 	l.counted[event.name]++
 	event.do()
-	logtest.Pass(time.Duration(l.IntN(5000)) * time.Millisecond)
+	synctest.Sleep(time.Duration(l.IntN(5000)) * time.Millisecond)
 	receipts, logs := l.pairs()
 	for i := max(0, len(receipts)-2); i < min(len(receipts), len(logs)); i++ {
 		if got := logtest.Verify(l.t, receipts[i], logs[i].path); strings.HasPrefix(got, "NOT VALID") {
@@ -312,7 +312,7 @@ func TestLifeOfALog(t *testing.T) {
 				l.log(false)
 				l.start()
 				defer func() { l.kill(false) }()
-				logtest.Pass(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				for range 40 {
 					l.step()
 				}
@@ -324,7 +324,7 @@ func TestLifeOfALog(t *testing.T) {
 				l.mu.Unlock()
 				logtest.AppendTo(l.writing.path, "end\n")
 				l.start()
-				logtest.Pass(time.Duration(1+len(l.files)) * 15 * time.Second)
+				synctest.Sleep(time.Duration(1+len(l.files)) * 15 * time.Second)
 				l.kill(false)
 				l.checkEnd()
 				l.checkForgeries()
@@ -343,7 +343,7 @@ func TestFollowBeginsAgainAfterALostLogOrADamagedReceiptFile(t *testing.T) {
 		n := logtest.NewNotary("a", 1)
 		reports := logtest.Following(t, dir, n)
 		logtest.AppendTo(log, "one\ntwo\n")
-		logtest.Pass(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		logtest.Write(t, dir, map[string]string{"app.log": "one\n2\nthree\n"})
 		logtest.WantPart(t, reports(), "does not exist yet", "begins with the 2 lines", "rotated after 2")
 		want(t, logtest.Verify(t, receipt, log), "NOT VALID")

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
@@ -42,7 +43,7 @@ func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
 		d.add("a-still.log", "x\n")
 		for range 7 {
 			d.add("a-growing.log", "y\n")
-			logtest.Pass(9 * time.Minute)
+			synctest.Sleep(9 * time.Minute)
 		}
 		d.want("a", "first", "follow it by its own name")
 		want(d.t, strings.Count(d.warnings, "a-still.log"), 1)
@@ -53,7 +54,7 @@ func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
 		d.rotated = d.path("old/a-*")
 		d.follow(pattern)
 		d.add("old/"+first, "a\n")
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.remove(first)
 		d.add(second, "b\n")
 		d.want("a | b", "first rotated", "is a copy of a log")
@@ -64,7 +65,7 @@ func TestAStrayDoesNotEndTheRunningLog(t *testing.T) {
 		d.follow(pattern)
 		d.add("a-2027-03-02.1.log", heading+"\n")
 		d.add("a-2027-03-02.1.log", "b\n")
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.want(heading+" a | "+heading+" b", "first rotated", "is a copy of a log")
 	})
 	withDatedLog(t, "a link to the current file sorts first", func(d *datedLog) {
@@ -117,7 +118,7 @@ func TestALogThatRepeatsAnEarlierOneIsRecordedIfItIsShort(t *testing.T) {
 		d.follow("*/a-*.log")
 		d.add("web-xk/a-20270302.log", "heading\n")
 		d.add("web-xk/a-20270302.log", "b\n")
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.want("heading a | heading b", "first rotated", "is a copy of a log")
 	})
 }
@@ -164,7 +165,7 @@ func TestFallingCountersOfADatedLog(t *testing.T) {
 			rotate(d, text)
 		}
 		d.follow("a-*.log*")
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.want("a | b | c | d | e | f | g", "first rotated rotated rotated rotated rotated rotated")
 	})
 	afterTwoRotations("a part is edited beside a stray", func(d *datedLog) {

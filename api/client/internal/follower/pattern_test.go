@@ -54,7 +54,7 @@ func (d *datedLog) follow(name string) {
 		wantError(d.t, <-ended, context.Canceled)
 		d.stop = func() {}
 	}
-	logtest.Pass(5 * time.Second)
+	synctest.Sleep(5 * time.Second)
 }
 
 // add appends a text to a file, gives it the virtual time, and lets a follower read it.
@@ -62,7 +62,7 @@ func (d *datedLog) add(name, text string) {
 	must(0, os.MkdirAll(filepath.Dir(d.path(name)), 0o700))
 	logtest.AppendTo(d.path(name), text)
 	must(0, os.Chtimes(d.path(name), time.Now(), time.Now()))
-	logtest.Pass(8 * time.Second)
+	synctest.Sleep(8 * time.Second)
 }
 
 func (d *datedLog) remove(name string) { must(0, os.Remove(d.path(name))) }
@@ -76,7 +76,7 @@ func (d *datedLog) compress(name string) {
 // want stops the follower, and checks the lines of each receipt file, the reasons of the starts, and parts of the warnings.
 func (d *datedLog) want(logs, reasons string, warnings ...string) {
 	d.t.Helper()
-	logtest.Pass(15 * time.Second)
+	synctest.Sleep(15 * time.Second)
 	d.stop()
 	var got []string
 	for _, path := range logtest.ReceiptFiles(d.receipt) {
@@ -209,7 +209,7 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 	})
 	afterTwoFiles("the newest file is deleted", func(d *datedLog) {
 		d.remove(second)
-		logtest.Pass(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		d.add(third, "c\n")
 		d.want("a | b | c", "first rotated lost", "changed, moved or deleted")
 	})
@@ -228,7 +228,7 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 	})
 	afterTwoFiles("the newest file is compressed", func(d *datedLog) {
 		d.compress(second)
-		logtest.Pass(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		d.add(third, "c\n")
 		d.want("a | b | c", "first rotated rotated")
 	})
@@ -278,7 +278,7 @@ func TestNoLineOfAPatternIsSkippedWithoutAWarning(t *testing.T) {
 		})
 		d.follow(pattern)
 		d.compress(second)
-		logtest.Pass(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		d.stop()
 		must(0, os.RemoveAll(filepath.Dir(d.receipt)))
 		must(0, os.Mkdir(filepath.Dir(d.receipt), 0o700))
@@ -361,9 +361,9 @@ func TestTheCurrentFileOfAPatternWaitsUntilItCanBeRead(t *testing.T) {
 		must(0, os.WriteFile(d.path("a-2.log"), nil, 0o200))
 		d.add("a-2.log", "b\n")
 		d.add("a-2.log", "c\n")
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		must(0, os.Chmod(d.path("a-2.log"), 0o600))
-		logtest.Pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		d.want("a | b c", "first rotated", "the lines wait in")
 	})
 }
@@ -449,7 +449,7 @@ func TestAPatternSkipsNoFileSilently(t *testing.T) {
 		d.rotated = d.path("a-*.log")
 		d.follow("a-2027-03-02.log")
 		d.add("a-2027-03-03.log", "b\n")
-		logtest.Pass(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		d.stop()
 		d.rotated = ""
 		d.warnings = ""
