@@ -116,11 +116,11 @@ func (l *Leaf) appendLine(b []byte) ([]byte, chain.Hash) {
 // encode the leaf again and compare. It reuses the memory of l.Line.
 func (l *Leaf) readFields(b []byte) bool {
 	*l = Leaf{Line: l.Line[:0]}
-	at := bytes.LastIndex(b, []byte(`"salt":"`))
-	if at < 0 {
+	item, rest, found := bytes.CutLast(b, []byte(`"salt":"`))
+	if !found {
 		return false
 	}
-	item, rest := bytes.TrimSuffix(b[:at], []byte(",")), b[at+len(`"salt":"`):]
+	item = bytes.TrimSuffix(item, []byte(","))
 	var err error
 	if text, ok := bytes.CutPrefix(item, []byte(`"path":`)); ok {
 		l.Line, err = jsontext.AppendUnquote(l.Line, text)

@@ -181,13 +181,13 @@ func awayText(why string) string { return "waiting for the node to come back: " 
 
 // withoutPassword returns an address with a placeholder for the user and password in it.
 func withoutPassword(address string) string {
-	at := strings.LastIndexByte(address, '@')
-	if at < 0 {
+	user, host, hasUser := strings.CutLast(address, "@")
+	if !hasUser {
 		return address
 	}
 	scheme := ""
-	if before, _, found := strings.Cut(address[:at], "://"); found {
+	if before, _, found := strings.Cut(user, "://"); found {
 		scheme = before + "://"
 	}
-	return scheme + "USER:PASSWORD" + address[at:]
+	return scheme + "USER:PASSWORD@" + host
 }

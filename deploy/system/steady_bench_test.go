@@ -60,7 +60,7 @@ func randomMoments(seed uint64, rate int, d time.Duration) []time.Duration {
 	random := rand.New(rand.NewPCG(seed, 0))
 	moments := make([]time.Duration, int(float64(rate)*d.Seconds()))
 	for i := range moments {
-		moments[i] = time.Duration(random.Int64N(int64(d)))
+		moments[i] = random.N(d)
 	}
 	return moments
 }

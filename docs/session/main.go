@@ -31,8 +31,8 @@ func read(cmd *exec.Cmd, last string) (lines []string) {
 	check(cmd.Start())
 	for scanner := bufio.NewScanner(out); scanner.Scan(); {
 		line := strings.TrimRight(scanner.Text(), "\r")
-		if i := strings.LastIndex(line, eraseLine); i >= 0 {
-			line = line[i+len(eraseLine):]
+		if _, after, found := strings.CutLast(line, eraseLine); found {
+			line = after
 		}
 		for len(line) > columns && !strings.Contains(line, "\x1b") {
 			lines, line = append(lines, line[:columns]), line[columns:]

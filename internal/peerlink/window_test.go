@@ -171,7 +171,7 @@ func TestWindowKeepsItsInvariants(t *testing.T) {
 		w, now := &window{size: firstWindow}, time.Unix(1e9, 0)
 		for range 2000 {
 			before := *w
-			now = now.Add(time.Duration(rng.Int64N(int64(time.Microsecond << seed))))
+			now = now.Add(rng.N(time.Microsecond << seed))
 			switch bytes := 1 + rng.IntN(w.portion()); rng.IntN(8) {
 			case 0: // The peer may have dropped the answers to earlier pings.
 				if len(w.pings) > 0 {

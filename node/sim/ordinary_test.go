@@ -136,7 +136,7 @@ func (p topology) start(t *testing.T, seed uint64) *Sim {
 	if p.validators > 0 {
 		s.adopt(s.Nodes[0])
 	}
-	time.Sleep(3*time.Second + time.Duration(s.rng.Int64N(int64(10*time.Second))))
+	time.Sleep(3*time.Second + s.rng.N(10*time.Second))
 	return s
 }
 

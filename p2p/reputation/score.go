@@ -164,12 +164,10 @@ func ReasonOf(err error) Reason {
 // (protocol §1). No string can contain the field, because quotes are escaped.
 func DecodeError(raw []byte, err error) error {
 	const maxDigits = 17 // of a number of the protocol, with the byte after it
-	field := []byte(`,"version":`)
-	at := bytes.LastIndex(raw, field)
-	if at < 0 {
+	_, digits, found := bytes.CutLast(raw, []byte(`,"version":`))
+	if !found {
 		return err
 	}
-	digits := raw[at+len(field):]
 	digits = digits[:min(len(digits), maxDigits)]
 	if end := bytes.IndexAny(digits, ",}"); end >= 0 {
 		version, bad := strconv.ParseUint(string(digits[:end]), 10, 53)

@@ -54,7 +54,7 @@ type link struct {
 func newLink(t testing.TB, nodes int, seed uint64) *link {
 	l := &link{TB: t, now: time.Unix(1e9, 0)}
 	source := rand.New(rand.NewPCG(seed, 0))
-	random := func(limit time.Duration) time.Duration { return time.Duration(source.Int64N(int64(limit))) }
+	random := source.N[time.Duration]
 	text := slices.Repeat([]string{strings.Repeat("x", 120)}, 4)
 	for n := range nodes {
 		i := Instance{Service: service, Name: fmt.Sprint("n", n), Text: text, IPs: [][]byte{{10, 0, 0, 1}, {10, 0, 1, 1}}}
