@@ -129,7 +129,7 @@ machine_tools() {
 
 # witness_tools builds the outside programs that judge our checkpoints.
 witness_tools() {
-	local tool tools="filippo.io/torchwood/cmd/litewitness@v0.6.1 filippo.io/torchwood/cmd/witnessctl@v0.6.1"
+	local tool tools="filippo.io/torchwood/cmd/litewitness@v0.11.0 filippo.io/torchwood/cmd/witnessctl@v0.11.0"
 	tools+=" github.com/transparency-dev/tessera/cmd/fsck@v1.0.4"
 	[ "$size" = long ] || tools+=" github.com/transparency-dev/witness/cmd/omniwitness@v0.0.0-20261210140624-beb422d5c80e"
 	for tool in $tools; do try env GOBIN="$logs/bin" go install "$tool"; done

@@ -54,7 +54,7 @@ func (l *publishedLog) startLitewitness() string {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	_, steps, _ := strings.Cut(string(page), "witnessctl@v0.6.1\n")
+	_, steps, _ := strings.Cut(string(page), "witnessctl@v0.11.0\n")
 	steps, _, _ = strings.Cut(strings.NewReplacer(" ORIGIN", " "+logOrigin, " KEY", " "+l.key).Replace(steps), " 127.0.0.1:7380\n")
 	lines := strings.Split(steps, "\n")
 	for _, line := range lines[:len(lines)-1] {
@@ -65,7 +65,7 @@ func (l *publishedLog) startLitewitness() string {
 		}
 	}
 	url, out := l.serveTool("sh", "-c", "exec "+lines[len(lines)-1]+` "$0"`)
-	return fmt.Sprintln("witness auditor", awaitMatch(l.t, out, `vkey="?([^"\s]+)`), url)
+	return fmt.Sprintln("witness auditor", awaitMatch(l.t, out, `vkeys="?([^"\s]+)`), url)
 }
 
 // requireFsck needs the line of success, because fsck exits with 0 after damage too. It has hung with one worker.
