@@ -157,7 +157,9 @@ func (h *helper) flagList(heading string, cmd *cobra.Command, chosen func(*pflag
 	var flags pflag.FlagSet // it keeps the order
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if chosen(f) {
-			flags.AddFlag(f)
+			plain := *f
+			plain.Value = struct{ pflag.Value }{f.Value} // Otherwise pflag adds "[=true|false]" to cobra's own flags.
+			flags.AddFlag(&plain)
 		}
 	})
 	if !flags.HasAvailableFlags() {
