@@ -31,6 +31,9 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	if err := toml.Unmarshal(raw, &tree); err != nil {
 		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := syntax.Position()
+			if strings.Contains(err.Error(), " already ") { // a repeated key or table, whose line is right in itself
+				return nil, usagef("%s:%d: %w", path, line, err)
+			}
 			return nil, usagef("%s:%d: %w (%s)", path, line, err, syntaxAdvice(raw, line))
 		}
 		return nil, usagef("%s: %w", path, err)
