@@ -220,9 +220,10 @@ func TestCompressedTransactionsAreADownloadOnlyIfTheyFillTheLink(t *testing.T) {
 				var got []byte
 				wasSlow := false
 				for buffer := make([]byte, bufferBytes); ; {
+					before := in.download // It can end and begin anew, if the bytes that have arrived end with a whole write.
 					n, err := in.Read(buffer)
 					got = append(got, buffer[:n]...)
-					if in.isSlow() && wasSlow && bytes.Count(buffer[:n], []byte("\n")) > 1 {
+					if in.isSlow() && in.download == before && bytes.Count(buffer[:n], []byte("\n")) > 1 {
 						t.Fatal("a download has held a transaction back for the next one")
 					}
 					wasSlow = wasSlow || in.isSlow()
