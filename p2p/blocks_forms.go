@@ -17,7 +17,7 @@ import (
 )
 
 // A message of the topic blocks is a whole or a compact block (protocol §8). This node's GossipSub
-// has each block in one form, chosen by its size. Some peers accept only one form, so the node
+// has each block in one form, chosen by its size. Readers accept only whole blocks, so the node
 // translates what GossipSub writes to them.
 
 const (
@@ -27,13 +27,12 @@ const (
 	keptMessages = 256
 )
 
-// blockForm is a set of forms of blocks.
+// blockForm is the form in which a message has its block.
 type blockForm uint8
 
 const (
-	wholeForm blockForm = 1 << iota
+	wholeForm blockForm = iota
 	compactForm
-	bothForms = wholeForm | compactForm
 )
 
 // formOf returns the form that a message claims. A string cannot contain the mark, because a
@@ -55,12 +54,11 @@ func formFor(b *chain.Block) blockForm {
 
 func blockMessage(data []byte) *pb.Message { return &pb.Message{Topic: new(topicBlocks), Data: data} }
 
-// translation leads from a message to the other form of its block.
+// translation leads from a message to its whole block.
 type translation struct {
-	form    blockForm     // of the message
 	from    peer.ID       // the peer that sent the block
-	other   func() []byte // nil if the block is no longer here
-	otherID func() string
+	whole   func() []byte // nil if the message is whole; it returns nil if the block is no longer here
+	wholeID func() string
 }
 
 // translator gives each peer a form that the peer accepts.
@@ -68,7 +66,7 @@ type translator struct {
 	host      host.Host
 	rawBlock  func(chain.Hash) ([]byte, error)
 	messages  lru.Cache[string, translation] // by message id
-	originals lru.Cache[string, string]      // message ids, by the announced id of the other form
+	originals lru.Cache[string, string]      // message ids, by the announced id of the whole block
 }
 
 func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *translator {
@@ -81,22 +79,21 @@ func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *tran
 
 // add makes the message of a block translatable. The message has the form of formFor.
 func (t *translator) add(message []byte, b *chain.Block, from peer.ID) {
-	hash := b.Hash // the functions must not keep b in memory
-	other := func() []byte {
-		raw, _ := t.rawBlock(hash) // without it, the peer gets the block by sync
-		return raw
-	}
-	if formFor(b) == wholeForm {
-		compact := b.Compact()
-		other = func() []byte { return compact }
-	}
-	otherID := sync.OnceValue(func() string {
-		if data := other(); data != nil {
-			return messageID(blockMessage(data))
+	entry := translation{from: from}
+	if formFor(b) == compactForm {
+		hash := b.Hash // the functions must not keep b in memory
+		entry.whole = func() []byte {
+			raw, _ := t.rawBlock(hash) // without it, the peer gets the block by sync
+			return raw
 		}
-		return ""
-	})
-	t.messages.ContainsOrAdd(messageID(blockMessage(message)), translation{formFor(b), from, other, otherID})
+		entry.wholeID = sync.OnceValue(func() string {
+			if raw := entry.whole(); raw != nil {
+				return messageID(blockMessage(raw))
+			}
+			return ""
+		})
+	}
+	t.messages.ContainsOrAdd(messageID(blockMessage(message)), entry)
 }
 
 // restoreIDs replaces translated ids in a peer's IWANT by those that GossipSub knows.
@@ -112,58 +109,44 @@ func (t *translator) restoreIDs(control *pb.ControlMessage) {
 
 // RuleFor implements frames.Rewriter.
 func (t *translator) RuleFor(ctx context.Context, id peer.ID) frames.Rule {
-	forms := t.acceptedBy(ctx, id)
-	if forms == bothForms {
+	if t.acceptsCompact(ctx, id) {
 		return nil
 	}
-	return &oneForm{translator: t, to: id, form: forms}
+	return &wholeBlocks{translator: t, to: id}
 }
 
-// listedForms returns the forms that a peer accepts according to its list of protocols.
-func listedForms(h host.Host, id peer.ID) blockForm {
-	switch {
-	case supports(h, id, bothFormsProtocol):
-		return bothForms
-	case supports(h, id, transactionsProtocol):
-		return compactForm
+// acceptsCompact reports whether a peer accepts compact blocks too. The list of protocols of a peer that has just
+// started may be incomplete, so it asks before it relies on a missing protocol.
+func (t *translator) acceptsCompact(ctx context.Context, id peer.ID) bool {
+	if supports(t.host, id, bothFormsProtocol) {
+		return true
 	}
-	return wholeForm
-}
-
-// acceptedBy returns the forms that a peer accepts. The list of a peer that has just started may
-// be incomplete, so it asks before it relies on a missing protocol.
-func (t *translator) acceptedBy(ctx context.Context, id peer.ID) blockForm {
-	if listedForms(t.host, id) == wholeForm {
-		if st, err := peerstream.Open(ctx, t.host, id, transactionsProtocol); err == nil {
-			_ = st.Reset()
-			return compactForm
-		}
+	st, err := peerstream.Open(ctx, t.host, id, bothFormsProtocol)
+	if err != nil {
+		return false
 	}
-	return listedForms(t.host, id)
+	_ = st.Reset()
+	return true
 }
 
-// oneForm is the rule for a peer that accepts one form.
-type oneForm struct {
+// wholeBlocks is the rule for a peer that accepts only whole blocks.
+type wholeBlocks struct {
 	translator *translator
 	to         peer.ID
-	form       blockForm
 }
 
 // MayChange implements frames.Rule.
-func (s *oneForm) MayChange(frame []byte) bool { return bytes.Contains(frame, []byte(topicBlocks)) }
+func (s *wholeBlocks) MayChange(frame []byte) bool { return bytes.Contains(frame, []byte(topicBlocks)) }
 
 // Apply implements frames.Rule. Each translated block gets an RPC of its own, because several whole ones may
 // exceed the peer's limit.
-func (s *oneForm) Apply(rpc *pb.RPC, send func(*pb.RPC) error) (bool, error) {
-	if s.form == wholeForm && listedForms(s.translator.host, s.to) == compactForm {
-		s.form = compactForm // it has added the protocol since
-	}
+func (s *wholeBlocks) Apply(rpc *pb.RPC, send func(*pb.RPC) error) (bool, error) {
 	messages := rpc.Publish
 	rpc.Publish = nil
 	for _, m := range messages {
-		if m.GetTopic() != topicBlocks || formOf(m.Data) == s.form {
+		if m.GetTopic() != topicBlocks || formOf(m.Data) == wholeForm {
 			rpc.Publish = append(rpc.Publish, m)
-		} else if err := s.sendOtherForm(m, send); err != nil {
+		} else if err := s.sendWhole(m, send); err != nil {
 			return false, err
 		}
 	}
@@ -175,12 +158,12 @@ func (s *oneForm) Apply(rpc *pb.RPC, send func(*pb.RPC) error) (bool, error) {
 	return true, nil
 }
 
-func (s *oneForm) sendOtherForm(m *pb.Message, send func(*pb.RPC) error) error {
+func (s *wholeBlocks) sendWhole(m *pb.Message, send func(*pb.RPC) error) error {
 	t, ok := s.translator.messages.Peek(messageID(m))
 	if !ok || t.from == s.to {
 		return nil
 	}
-	if data := t.other(); data != nil {
+	if data := t.whole(); data != nil {
 		return send(&pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
 	}
 	return nil
@@ -188,15 +171,15 @@ func (s *oneForm) sendOtherForm(m *pb.Message, send func(*pb.RPC) error) error {
 
 // translateIDs returns the ids of the messages that the peer would get. GossipSub penalizes a node
 // that announces an id and then sends another message.
-func (s *oneForm) translateIDs(ids []string) (translated []string) {
+func (s *wholeBlocks) translateIDs(ids []string) (translated []string) {
 	for _, id := range ids {
 		switch t, ok := s.translator.messages.Peek(id); {
 		case !ok || t.from == s.to:
-		case t.form == s.form:
+		case t.whole == nil:
 			translated = append(translated, id)
-		case t.otherID() != "":
-			s.translator.originals.Add(t.otherID(), id)
-			translated = append(translated, t.otherID())
+		case t.wholeID() != "":
+			s.translator.originals.Add(t.wholeID(), id)
+			translated = append(translated, t.wholeID())
 		}
 	}
 	return translated

@@ -104,7 +104,7 @@ func testForms(t *testing.T, size int, origin string) {
 			want      []byte
 		}{
 			{nil, block.Raw()},
-			{[]protocol.ID{transactionsProtocol}, block.Compact()},
+			{[]protocol.ID{transactionsProtocol}, block.Raw()},
 			{[]protocol.ID{transactionsProtocol, bothFormsProtocol}, bySize},
 		} {
 			s := subscribeTo(t, a, topicBlocks, inMesh, kind.protocols...)
@@ -123,7 +123,7 @@ func testForms(t *testing.T, size int, origin string) {
 		err = subscribeTo(t, a, topicBlocks, true).Publish(t.Context(), block.Raw())
 	case "compact":
 		fillPools(t, block.Transactions, a)
-		err = subscribeTo(t, a, topicBlocks, true, transactionsProtocol).Publish(t.Context(), block.Compact())
+		err = subscribeTo(t, a, topicBlocks, true, transactionsProtocol, bothFormsProtocol).Publish(t.Context(), block.Compact())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -133,6 +133,16 @@ func testForms(t *testing.T, size int, origin string) {
 	for _, check := range checks {
 		check()
 	}
+}
+
+func TestPeerThatHasJustStartedIsAskedWhichFormsItAccepts(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		a, b := startPair(t)
+		must(0, a.host.Peerstore().RemoveProtocols(b.host.ID(), bothFormsProtocol))
+		if a.gossip.translator.RuleFor(t.Context(), b.host.ID()) != nil {
+			t.Error("a node whose list of protocols is incomplete gets only whole blocks")
+		}
+	})
 }
 
 func TestBlocksOfTheCompactTestsAreLarge(t *testing.T) {

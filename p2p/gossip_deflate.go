@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/lp2pnode/lp2pnode/p2p/internal/deflate"
@@ -37,7 +36,7 @@ func (h deflatingHost) NewStream(ctx context.Context, id peer.ID, protocols ...p
 	if err != nil || st.Protocol() != deflatedProtocol {
 		return st, err
 	}
-	return &deflatingStream{optionalStream{st, h.Peerstore()}, deflate.NewWriter(st)}, nil
+	return &deflatingStream{st, deflate.NewWriter(st)}, nil
 }
 
 // SetStreamHandler implements host.Host.
@@ -49,26 +48,9 @@ func (h deflatingHost) SetStreamHandler(id protocol.ID, handle network.StreamHan
 	h.Host.SetStreamHandler(id, func(st network.Stream) { handle(&inflatingStream{st, deflate.NewReader(st)}) })
 }
 
-// optionalStream is a stream that this node has opened with a protocol that the peer may lack.
-type optionalStream struct {
-	network.Stream
-	protocols peerstore.ProtoBook
-}
-
-// Read forgets that the peer has the protocol unless the peer confirms it. libp2p opens a stream with a protocol that the peer
-// has once listed, and does not wait for its confirmation. A peer that was downgraded since then refuses the protocol, or resets
-// the stream at its first bytes. If its identify fails too, libp2p would choose the same protocol again each time.
-func (s optionalStream) Read(b []byte) (int, error) {
-	if _, err := s.Stream.Read(nil); err != nil { // An empty read waits only for the confirmation.
-		_ = s.protocols.RemoveProtocols(s.Conn().RemotePeer(), s.Protocol()) // A peerstore in memory cannot fail.
-		return 0, err
-	}
-	return s.Stream.Read(b)
-}
-
 // deflatingStream is GossipSub's outbound stream, which GossipSub reads only to wait for its end.
 type deflatingStream struct {
-	optionalStream
+	network.Stream
 	writer *deflate.Writer
 }
 

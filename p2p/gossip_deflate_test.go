@@ -16,7 +16,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	relayclient "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
-	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -174,7 +173,7 @@ func TestOnlyInvalidCompressionCountsAgainstAPeer(t *testing.T) {
 	}
 }
 
-func TestNodeFollowsAPeerThatIsUpgradedAndDowngraded(t *testing.T) {
+func TestGossipIsCompressedOnlyWhileThePeerOffersThat(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules, key := testRules(t, "one"), newKey()
 		a := start(t, newMemory(rules), nil)
@@ -190,16 +189,12 @@ func TestNodeFollowsAPeerThatIsUpgradedAndDowngraded(t *testing.T) {
 		joinAsStranger(t, old, a, unsignedGossip...)
 		awaitStreams(old, pubsub.GossipSubID_v13)
 
-		upgraded := startWithHost(t, HostConfig{Key: key}, newMemory(rules), nil)
-		upgraded.dial(t, a)
-		awaitStreams(upgraded.host, deflatedProtocol)
+		node := startWithHost(t, HostConfig{Key: key}, newMemory(rules), nil)
+		node.dial(t, a)
+		awaitStreams(node.host, deflatedProtocol)
 
-		// Without identify, the node still has the list of protocols of the upgraded peer.
-		downgraded, _ := hostWith(t, HostConfig{Key: key})
-		downgraded.RemoveStreamHandler(identify.ID)
-		downgraded.RemoveStreamHandler(identify.IDPush)
-		a.host.RemoveStreamHandler(identify.IDPush)
-		joinAsStranger(t, downgraded, a, unsignedGossip...)
-		awaitStreams(downgraded, pubsub.GossipSubID_v13)
+		reader, _ := hostWith(t, HostConfig{Key: key})
+		joinAsStranger(t, reader, a, unsignedGossip...)
+		awaitStreams(reader, pubsub.GossipSubID_v13)
 	})
 }

@@ -26,9 +26,6 @@ func (t *txRelay) withStream(ctx context.Context, id peer.ID, use func(lineStrea
 		t.n.noteUnsupported(id, transactionsProtocol, err)
 		return err
 	}
-	if st.Protocol() == deflatedTxProtocol {
-		st = optionalStream{st, t.n.host.Peerstore()}
-	}
 	return useStream(ctx, st, func(st lineStream) error {
 		return t.n.safely(func() error { return use(st) })
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // Streams of transactions move from peer to peer, so that no peer can withhold transactions for long. That is pointless
-// while there are none. Between nodes with pulses, a new stream therefore rests until something happens, and only then
+// while there are none. A new stream therefore rests until something happens, and only then
 // do its lifetime and its floor begin.
 
 // txRest ends the rest of several streams at once.

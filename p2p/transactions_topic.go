@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -23,15 +22,17 @@ type wholePoolRequest struct {
 }
 
 const (
-	maxWholePool      = 5000 // transactions of an answer
-	wholePoolInterval = 30 * time.Second
+	maxWholePool = 5000 // transactions of an answer
 	// topicRate is how many transactions the node publishes a second. Such peers take 300.
 	topicRate = 250
 )
 
 // usesTopic reports whether this node exchanges the messages of a topic with a peer.
 func (g *gossip) usesTopic(id peer.ID, name string) bool {
-	return name != topicTransactions || listedForms(g.n.host, id) == wholeForm
+	if name != topicTransactions {
+		return true
+	}
+	return !supports(g.n.host, id, transactionsProtocol) && !supports(g.n.host, id, bothFormsProtocol)
 }
 
 // ignoreOfferedTransactions removes the IHAVE of the topic. If a transaction came over a stream
@@ -98,25 +99,6 @@ func (g *gossip) publishTransactions(ctx context.Context) {
 				}
 				_ = g.transactions.Publish(ctx, tx.Raw(), pubsub.WithValidatorData(tx)) // fails only after the end
 			}
-		}
-	}
-}
-
-// pullWholePool fetches the transactions that gossip lost from a peer of the topic, until ctx ends.
-func (g *gossip) pullWholePool(ctx context.Context, id peer.ID) {
-	n := g.n
-	for wait := retryDelay; ctx.Err() == nil && g.usesTopic(id, topicTransactions); {
-		sleep(ctx, wait, nil)
-		if !slices.Contains(g.transactions.ListPeers(), id) || n.sync.State().MustCatchUp() {
-			continue
-		}
-		wait = wholePoolInterval
-		err := n.client.download(ctx, wantTransactions(id), nil, wholePoolRequest{Type: "transactions"}, maxWholePool, func(line []byte) error {
-			_, err := n.txRelay.receive(id, [][]byte{line})
-			return err
-		})
-		if err != nil {
-			n.log.Debug("cannot fetch transactions", "peer", id, "error", err)
 		}
 	}
 }

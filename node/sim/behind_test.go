@@ -1,17 +1,11 @@
 package sim
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/routing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
@@ -145,45 +139,6 @@ func TestSoleValidatorVouchesAloneAndItsFollowerDoesNot(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		s.requireBehind("alone", "", s.Nodes[0])
 		s.requireBehind("without it", "no_quorum", s.Nodes[1:]...)
-	})
-}
-
-type noRouting struct{}
-
-func (noRouting) FindPeer(context.Context, peer.ID) (peer.AddrInfo, error) {
-	return peer.AddrInfo{}, routing.ErrNotFound
-}
-
-// restartWithoutRollCall makes a node look like one of release 868503c. The option for routing is the
-// one that gets the host.
-func (s *Sim) restartWithoutRollCall(n *Node) {
-	var h host.Host
-	s.Leave(n)
-	n.configure = func(cfg *node.Config) {
-		makeQuiet(cfg)
-		cfg.Libp2p = append(cfg.Libp2p, libp2p.Routing(func(own host.Host) (routing.PeerRouting, error) {
-			h = own
-			return noRouting{}, nil
-		}))
-	}
-	s.Restart(n)
-	h.RemoveStreamHandler("/lp2p/rollcall/1")
-	s.await("its peers", time.Minute, func() bool { return len(n.Network().NodesAndReaders()) == len(s.Nodes)-1 })
-}
-
-func TestValidatorsOfAnEarlierReleaseCountOnlyAsPeers(t *testing.T) {
-	tier.Need(t, tier.Simulation)
-	synctest.Test(t, func(t *testing.T) {
-		s := newQuick(t, siteConfig())
-		for _, n := range s.Nodes[:4] {
-			s.restartWithoutRollCall(n)
-		}
-		follower := s.Nodes[4]
-		s.requireBehind("connected to all", "", s.Nodes...)
-		s.keepOnly(follower, s.Nodes[0])
-		s.Record(0)
-		s.awaitNewFinal(10*time.Second, s.Nodes...)
-		s.requireBehind("with recent votes, but no relay", "no_quorum", follower)
 	})
 }
 

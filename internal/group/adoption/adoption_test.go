@@ -20,6 +20,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
@@ -197,10 +198,15 @@ func TestConsentEndsWhenTheValidatorsChange(t *testing.T) {
 	}
 }
 
+// knowOnlySlotRules makes a node answer like a program that lacks the newest rules.
+func (n *node) knowOnlySlotRules() {
+	n.cfg.Host.SetStreamHandler(Protocol, func(st network.Stream) { peerstream.Reply(st, []byte(`{"in_force":1,"known":1}`+"\n")) })
+}
+
 func TestSurveyNamesOldNodesAndGivesOnlyValidatorsTheSignature(t *testing.T) {
 	_, nodes := newNetwork(t, 4, nil)
 	nodes[1].consents(false)
-	nodes[2].cfg.Host.RemoveStreamHandler(Protocol)
+	nodes[2].knowOnlySlotRules()
 	nodes[3].breakDown()
 	for asker, want := range map[int][]State{0: {Able, Signed, TooOld, Unreachable, Able}, 4: {Able, Able, TooOld, Unreachable, Able}} {
 		s, err := nodes[asker].Survey(t.Context(), chain.PairRules)
@@ -221,7 +227,7 @@ func TestFoundersConsentWaitsOnlyForFoundersThatMayStillSign(t *testing.T) {
 	for reason, east := range map[string]func(*node){
 		"":                    (*node).breakDown,
 		"east has not signed": func(*node) {},
-		"east runs a release": func(n *node) { n.cfg.Host.RemoveStreamHandler(Protocol) },
+		"east runs a release": (*node).knowOnlySlotRules,
 	} {
 		l, nodes := newNetwork(t, 2, nil)
 		north := nodes[0]
@@ -236,7 +242,7 @@ func TestFoundersConsentWaitsOnlyForFoundersThatMayStillSign(t *testing.T) {
 
 func TestFoundingDoesNotBlameAFounderThatHasDroppedItsSignature(t *testing.T) {
 	for reason, west := range map[string]func(*node){
-		"west runs a release without rules 2": func(n *node) { n.cfg.Host.RemoveStreamHandler(Protocol) },
+		"west runs a release without rules 2": (*node).knowOnlySlotRules,
 		"a founder has declined rules 2":      func(*node) {},
 		"there is no signature from south":    (*node).breakDown,
 	} {

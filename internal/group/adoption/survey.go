@@ -3,14 +3,11 @@ package adoption
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -80,11 +77,7 @@ func (c *Collector) survey(ctx context.Context, version uint64, all bool) (*Surv
 }
 
 func (c *Collector) askNode(ctx context.Context, id peer.ID, n *Node, version uint64, v chain.Validators) {
-	a, err := ask(ctx, c.cfg.Host, id)
-	switch {
-	case errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}):
-		n.State = TooOld
-	case err == nil:
+	if a, err := ask(ctx, c.cfg.Host, id); err == nil {
 		n.note(a, c.cfg.Rules, version, v)
 	}
 }

@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// Protocol is the protocol with which a node asks a peer which rules it knows and consents to. A peer
-	// without it knows only chain.SlotRules.
+	// Protocol is the protocol with which a node asks a peer which rules it knows and consents to.
 	Protocol = "/lp2p/adopt/1"
 
 	askTimeout     = 5 * time.Second
@@ -60,8 +59,7 @@ func (c *Collector) answer(asker chain.Address) (answer, error) {
 	return a, err
 }
 
-// ask returns the answer of a connected peer. For a peer without Protocol, the error is a
-// multistream.ErrNotSupported.
+// ask returns the answer of a connected peer.
 func ask(ctx context.Context, h host.Host, id peer.ID) (answer, error) {
 	st, err := peerstream.Open(ctx, h, id, Protocol)
 	if err != nil {
