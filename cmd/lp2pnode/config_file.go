@@ -27,16 +27,9 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 // and type with its line. Even then, it returns the values that it could read.
 func parseConfig(path string, raw []byte, table []setting) (map[string]value, error) {
 	raw = []byte(lineEnds.Replace(string(raw)))
-	var tree map[string]any
-	if err := toml.Unmarshal(raw, &tree); err != nil {
-		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
-			line, _ := syntax.Position()
-			if strings.Contains(err.Error(), " already ") { // a repeated key or table, whose line is right in itself
-				return nil, usagef("%s:%d: %w", path, line, err)
-			}
-			return nil, usagef("%s:%d: %w (%s)", path, line, err, syntaxAdvice(raw, line))
-		}
-		return nil, usagef("%s: %w", path, err)
+	tree, err := decodeTOML(path, raw)
+	if err != nil {
+		return nil, err
 	}
 	names := make([]string, len(table))
 	for i, row := range table {
@@ -76,6 +69,32 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 		return values, usageError{wrong}
 	}
 	return values, nil
+}
+
+// withoutShortEscapes turns the escapes \x and \e of TOML 1.1 into one that TOML lacks. That spoils a document only where they
+// are escapes, and not in a comment, in single quotes or after an escaped backslash.
+var withoutShortEscapes = strings.NewReplacer(`\x`, `\?`, `\e`, `\?`)
+
+// decodeTOML decodes a file of settings. It refuses the escapes \x and \e, with which "D:\x64" would mean the path D:d.
+func decodeTOML(path string, raw []byte) (map[string]any, error) {
+	var tree map[string]any
+	err := toml.Unmarshal(raw, &tree)
+	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, _ := syntax.Position()
+		if syntax.Key() != nil { // The key or table is repeated, so its line is right in itself.
+			return nil, usagef("%s:%d: %w", path, line, err)
+		}
+		return nil, usagef("%s:%d: %w (%s)", path, line, err, syntaxAdvice(raw, line))
+	}
+	if err != nil {
+		return nil, usagef("%s: %w", path, err)
+	}
+	err = toml.Unmarshal([]byte(withoutShortEscapes.Replace(string(raw))), new(map[string]any))
+	if escape, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, _ := escape.Position()
+		return nil, usagef(`%s:%d: a text in double quotes cannot have \x or \e (%s)`, path, line, aboutBackslashes)
+	}
+	return tree, nil
 }
 
 // bareBool matches a key whose value is a word that only variables and flags take for true or false.

@@ -205,6 +205,20 @@ func TestAmbiguousSettingsNameTheCause(t *testing.T) {
 	}
 }
 
+func TestWindowsPathIsNeverReadWithTheEscapesOfTOML11(t *testing.T) {
+	for _, text := range []string{`data-dir = "D:\x64"`, `data-dir = "D:\ends"`, `data-dir = """D:\x64"""`, `bootstrap = ["a", "D:\\\x64"]`} {
+		_, err := decodeTOML("node.toml", []byte("mine = true\n"+text))
+		if err == nil || !strings.HasPrefix(err.Error(), "node.toml:2: ") || !strings.Contains(err.Error(), aboutBackslashes) {
+			t.Errorf("%s: want its line and the advice to use single quotes, got %v", text, err)
+		}
+	}
+	for _, text := range []string{`data-dir = 'D:\x64\ends'`, `data-dir = "D:\\x64\\ends" # not "D:\x64"`} {
+		if tree, err := decodeTOML("node.toml", []byte(text)); err != nil || tree["data-dir"] != `D:\x64\ends` {
+			t.Errorf("%s: got %q, %v", text, tree, err)
+		}
+	}
+}
+
 // TestDirectoryThatWasMisreadStaysInUse keeps a node's identity, if its variable always had a line end.
 func TestDirectoryThatWasMisreadStaysInUse(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node\r")
