@@ -142,6 +142,21 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
+// pflag would write [=true|false] after the switches that cobra adds, such as --help.
+func TestNoHelpShowsValuesAfterASwitch(t *testing.T) {
+	var out strings.Builder
+	eachCommand(newRoot(newCLI(nil, nil, &out, &out)), func(cmd *cobra.Command) {
+		out.Reset()
+		cmd.InitDefaultHelpFlag()
+		if err := cmd.Help(); err != nil {
+			t.Fatal(err)
+		}
+		if flag := regexp.MustCompile(`--[\w-]+\[=\S*`).FindString(out.String()); flag != "" {
+			t.Errorf("the help of %s has %s", cmd.CommandPath(), flag)
+		}
+	})
+}
+
 func TestHelpWrapsToTheTerminal(t *testing.T) {
 	var out strings.Builder
 	c := newCLI(nil, nil, &out, &out)
