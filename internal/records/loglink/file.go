@@ -109,10 +109,11 @@ func parseLinks(line []byte) iter.Seq2[Link, error] {
 			return
 		}
 		dec := json.NewDecoder(bytes.NewReader(line))
+		hasRest := func() bool { return dec.InputOffset() < int64(len(line)) }
 		if line[0] == '[' {
 			_, _ = dec.Token() // which is that bracket
 		}
-		for dec.More() {
+		for hasRest() && dec.More() {
 			var value json.RawMessage
 			if err := dec.Decode(&value); err != nil {
 				yield(Link{}, fmt.Errorf("it is not a receipt: %w", err))
@@ -125,7 +126,7 @@ func parseLinks(line []byte) iter.Seq2[Link, error] {
 		if line[0] == '[' {
 			_, _ = dec.Token() // An array without its end has lost nothing that was read.
 		}
-		if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		if hasRest() {
 			yield(Link{}, errors.New("other text follows the receipts"))
 		}
 	}

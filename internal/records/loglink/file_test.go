@@ -40,6 +40,9 @@ func TestLinksMayBeAnArrayOrEndInCarriageReturns(t *testing.T) {
 		{"an empty array", "[]", 0, 0},
 		{"an array with something else", "[" + start + ",7," + end + "]", 2, 1},
 		{"text after an array", array + "x", 2, 1},
+		{"an array without its closing bracket", array[:len(array)-1] + " \n", 2, 0},
+		{"an array that is cut after a comma", "[" + start + ",", 1, 1},
+		{"an array that ends in a brace", "[" + start + "}", 1, 1},
 		{"a cut array", array[:len(array)-9], 1, 1},
 		{"carriage returns and a cut", start + "\r" + end[:99], 1, 1},
 	} {
