@@ -3,6 +3,7 @@ package api
 import (
 	"flag"
 	"math"
+	"net/http"
 	"os"
 	"reflect"
 	"regexp"
@@ -71,6 +72,7 @@ func limitsTable(t *testing.T) string {
 
 	heading("The size of a request to the node")
 	row("the URL and the headers together", "431, without the number", "%d KiB, with a tolerance of 4 KiB", maxHeaderBytes>>10)
+	row("the header lines", "431, without the number", "%d", http.DefaultMaxHeaderValueCount)
 	row("the body for `/v1/explain`, `/v1/blocks` and `/v1/transactions/batch`", "413", "%d MiB", maxBodyBytes>>20)
 	row("the body for `/v1/transactions`", "413", "`max_block_bytes`")
 	row("the body for `/v1/receipts/verify`", "413", "%d bytes", chain.MaxReceiptBytes)
