@@ -3,13 +3,9 @@ package system_test
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -175,23 +171,9 @@ func (c *consortium) measure(b *testing.B, l load, template string) (r validator
 }
 
 func saveProfile(p *process, d time.Duration, path string) error {
-	token, err := os.ReadFile(filepath.Join(p.Dir, "api.token"))
+	raw, err := p.readProfile(fmt.Sprintf("profile?seconds=%.0f", d.Seconds()))
 	if err != nil {
 		return err
-	}
-	req, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", p.API.URL(), d.Seconds()), nil)
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	response, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	raw, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode != http.StatusOK {
-		return fmt.Errorf("profile of %s: %s: %v", p.name, response.Status, err)
 	}
 	return os.WriteFile(path, raw, 0o600)
 }

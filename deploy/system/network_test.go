@@ -54,14 +54,14 @@ func TestFiveNodesInARowAgree(t *testing.T) {
 }
 
 // TestTwoGroupsJoin lets two groups mine separately until a node connects them. Then all nodes
-// agree on the chain with more work, without a restart.
+// agree on the chain with more work, without a restart. Neither that nor the death of a peer leaks a goroutine.
 func TestTwoGroupsJoin(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	apart := tier.Size(8*time.Second, 8*time.Second, time.Minute)
 	genesis := fastGenesis(t, nil)
 	group := func(name string, rate int) []*process {
-		flags := []string{"--genesis", genesis, fmt.Sprintf("--max-hashrate=%d", rate)}
+		flags := []string{"--genesis", genesis, "--debug", fmt.Sprintf("--max-hashrate=%d", rate)}
 		first := start(t, name+"1", flags...)
 		with := append(flags, "--bootstrap", first.Addr())
 		return []*process{first, start(t, name+"2", with...), start(t, name+"3", with...)}
@@ -74,7 +74,7 @@ func TestTwoGroupsJoin(t *testing.T) {
 	if h.Tip == l.Tip {
 		t.Fatal("want separate groups at first")
 	}
-	joiner := start(t, "joiner", "--genesis", genesis, "--mine=false", "--bootstrap", heavy[0].Addr()+","+light[0].Addr())
+	joiner := start(t, "joiner", "--genesis", genesis, "--debug", "--mine=false", "--bootstrap", heavy[0].Addr()+","+light[0].Addr())
 	all := append(append([]*process{joiner}, heavy...), light...)
 	took, tip := awaitSameTip(3, all...)
 	silent := func(n *process) bool { return n.reorgs() == 0 }
@@ -83,6 +83,14 @@ func TestTwoGroupsJoin(t *testing.T) {
 		return !slices.ContainsFunc(light, silent) || !slices.ContainsFunc(heavy, silent)
 	})
 	t.Logf("apart for %s at heights %d and %d; one tip at height %d, %s after joining", apart, h.Height, l.Height, tip.Height, took)
+
+	killed, others := all[len(all)-1], all[:len(all)-1]
+	killed.requireNoLeakedGoroutine()
+	killed.Kill()
+	awaitSameTip(joiner.status().Height+2, others...)
+	for _, n := range others {
+		n.requireNoLeakedGoroutine()
+	}
 }
 
 // TestKilledMinerKeepsItsBlocks kills a mining node again and again. Its data stays valid and
