@@ -82,11 +82,10 @@ jobs:
           newest=$(go env GOVERSION)
           pinned=$(sed -n 's/^FROM golang:\([^ ]*\).*/go\1/p' Dockerfile)
           printf '%s\n' "$newest" "$pinned" | sort -VC || { echo "Move the Dockerfile to golang:${newest#go}."; exit 1; }
-      - name: The libraries that talk to peers are the newest
+      - name: Every library that we import is the newest
         if: ${{ !cancelled() }}
         run: |
-          updates=$(go list -m -u -f '{{with .Update}}{{.Path}}@{{.Version}}{{end}}' \
-            github.com/libp2p/go-libp2p github.com/libp2p/go-libp2p-pubsub github.com/quic-go/quic-go)
+          updates=$(go list -m -u -f '{{if and .Update (not .Indirect)}}{{.Path}}@{{.Update.Version}}{{end}}' all)
           test -z "$updates" || { printf 'Upgrade to:\n%s\n' "$updates"; exit 1; }
 
   release:
