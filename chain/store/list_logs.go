@@ -10,7 +10,7 @@ import (
 // records. Batches and links have separate rows, because an audit needs the links of all times.
 //
 // They have the form of list rows, at heights that no chain reaches. That is part of the stored format:
-// existing stores have these rows, and release 1eabb04d reads them after a rollback.
+// existing stores have these rows, and the last release reads them after a rollback.
 
 // logsListedKey is to the log rows what listedKey is to the list. They need a key of their own, because
 // a store from a release without log rows has a complete list, but lacks some or all of these rows.
