@@ -8,7 +8,7 @@
 // Run it in the root of the repository. The rows that compare with CometBFT and Tessera need their
 // programs, whose paths are in LP2P_BENCH_COMETBFT and LP2P_BENCH_TESSERA:
 //
-//	go install github.com/cometbft/cometbft/cmd/cometbft@v0.40.0
+//	go install github.com/cometbft/cometbft/cmd/cometbft@v0.40.1
 //	go install github.com/transparency-dev/tessera/cmd/conformance/posix@v1.0.4
 package main
 
