@@ -138,6 +138,17 @@ witness_tools() {
 	PATH=$PATH:$logs/bin
 }
 
+# download_last_release fetches the modules with which tests build the last release, whose libraries may be older than ours.
+download_last_release() {
+	local commit file
+	commit=$(tail -n 1 deploy/internal/releases/releases.txt)
+	mkdir "$logs/last-release"
+	for file in go.mod go.sum; do
+		git show "$commit:$file" >"$logs/last-release/$file" || return 0 # The tests report a shallow clone.
+	done
+	try go mod download -C "$logs/last-release"
+}
+
 step_tools() {
 	go version
 	need gcc
@@ -157,4 +168,5 @@ step_tools() {
 		if planned tiers; then tools_for_long_tiers; fi
 	fi
 	go mod download
+	if planned tiers || planned repeat; then download_last_release; fi
 }
