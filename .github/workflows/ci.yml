@@ -20,7 +20,7 @@ jobs:
         with: {fetch-depth: 0} # tests build earlier releases from the history
       - uses: actions/setup-go@v7
         with: {go-version: "1.27", check-latest: true}
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: {node-version: "24.22.2"}
       - run: npm install --global typescript@6.0.3
       # As root it installs tools, creates networks and mounts file systems.
@@ -41,7 +41,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.27", check-latest: true}
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: {node-version: "24.22.2"}
       - run: go test ./...
       - run: go test -count=1 -v -timeout 30m ./deploy/platforms
@@ -55,7 +55,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.27", check-latest: true}
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with: {node-version: "20.20.2"}
       - run: go test -count=1 ./cmd/lp2pnode -run JavaScriptPackage
         env: {LP2P_TEST: processes}
