@@ -71,11 +71,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	return values, nil
 }
 
-// withoutShortEscapes turns the escapes \x and \e of TOML 1.1 into one that TOML lacks. That spoils a document only where they
-// are escapes, and not in a comment, in single quotes or after an escaped backslash.
-var withoutShortEscapes = strings.NewReplacer(`\x`, `\?`, `\e`, `\?`)
-
-// decodeTOML decodes a file of settings. It refuses the escapes \x and \e, with which "D:\x64" would mean the path D:d.
+// decodeTOML decodes a file of settings. It refuses the escape \x of TOML 1.1, with which "D:\x64" would mean the path D:d.
 func decodeTOML(path string, raw []byte) (map[string]any, error) {
 	var tree map[string]any
 	err := toml.Unmarshal(raw, &tree)
@@ -89,10 +85,12 @@ func decodeTOML(path string, raw []byte) (map[string]any, error) {
 	if err != nil {
 		return nil, usagef("%s: %w", path, err)
 	}
-	err = toml.Unmarshal([]byte(withoutShortEscapes.Replace(string(raw))), new(map[string]any))
+	// TOML has no escape \?, so this spoils the document exactly where \x is an escape, and not in a comment, in single
+	// quotes or after an escaped backslash.
+	err = toml.Unmarshal(bytes.ReplaceAll(raw, []byte(`\x`), []byte(`\?`)), new(map[string]any))
 	if escape, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := escape.Position()
-		return nil, usagef(`%s:%d: a text in double quotes cannot have \x or \e (%s)`, path, line, aboutBackslashes)
+		return nil, usagef(`%s:%d: a text in double quotes cannot have \x (%s)`, path, line, aboutBackslashes)
 	}
 	return tree, nil
 }

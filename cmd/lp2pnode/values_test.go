@@ -195,7 +195,7 @@ func TestEveryFlagAndArgumentHasAKind(t *testing.T) {
 
 func TestAmbiguousSettingsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		`data-dir = "D:\temp\node"`: "single quotes", `data-dir = "C:\Users\ann"`: "single quotes",
+		`data-dir = "D:\temp\node"`: "single quotes", `data-dir = "C:\Users\ann"`: "single quotes", `data-dir = "D:\ends"`: "single quotes",
 		"min-fee = 1.000": "without a point", "min-fee = 050": "without zeros", "name = “x”": "straight quotes", `data-dir = "\node"`: "single quotes", `data-dir = "D:\r"`: "single quotes", "mine = no\r\n": "true or false",
 		"name = \"b\xfccher\"": "UTF-8", `min-fee = "1,000"`: "a number", `bootstrap = "10.0.0.1 9470"`: `"9470"`,
 	} {
@@ -205,8 +205,8 @@ func TestAmbiguousSettingsNameTheCause(t *testing.T) {
 	}
 }
 
-func TestWindowsPathIsNeverReadWithTheEscapesOfTOML11(t *testing.T) {
-	for _, text := range []string{`data-dir = "D:\x64"`, `data-dir = "D:\ends"`, `data-dir = """D:\x64"""`, `bootstrap = ["a", "D:\\\x64"]`} {
+func TestWindowsPathIsNeverReadWithAHexadecimalEscape(t *testing.T) {
+	for _, text := range []string{`data-dir = "D:\x64"`, `data-dir = """D:\x64"""`, `bootstrap = ["a", "D:\\\x64"]`} {
 		_, err := decodeTOML("node.toml", []byte("mine = true\n"+text))
 		if err == nil || !strings.HasPrefix(err.Error(), "node.toml:2: ") || !strings.Contains(err.Error(), aboutBackslashes) {
 			t.Errorf("%s: want its line and the advice to use single quotes, got %v", text, err)
