@@ -255,15 +255,20 @@ type Step struct {
 	Node string        // "" is the last one
 }
 
+// scenario is the form of a scenario's file. go-toml prints its name in the error for a value of the wrong type.
+type scenario struct {
+	Nodes      int
+	Validators bool
+	Interval   string
+	Seed       uint64
+	Step       []scenarioStep
+}
+
+type scenarioStep struct{ Wait, Do, Node string }
+
 // ParseScenario reads a lab and its steps in TOML. Settings that are missing stay as in cfg.
 func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
-	file := struct {
-		Nodes      int
-		Validators bool
-		Interval   string
-		Seed       uint64
-		Step       []struct{ Wait, Do, Node string }
-	}{cfg.Nodes, cfg.Validators, cfg.Interval.String(), cfg.Seed, nil}
+	file := scenario{Nodes: cfg.Nodes, Validators: cfg.Validators, Interval: cfg.Interval.String(), Seed: cfg.Seed}
 	if err := toml.NewDecoder(bytes.NewReader(input.Text(raw))).DisallowUnknownFields().Decode(&file); err != nil {
 		if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 			err = fmt.Errorf("unknown field:\n%s", strict.String())

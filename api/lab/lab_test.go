@@ -115,6 +115,7 @@ func TestScenarioNamesItsMistakes(t *testing.T) {
 		"[[step]]\ndo = \"explode\"":             "unknown action \"explode\": want one of split, join",
 		"[[step]]\ndo = \"split\"\nwait = \"5\"": "step 1: wait",
 		"nodes = 4":                              "there are no steps",
+		"nodes = 3.5":                            "scenario.Nodes of type int",
 		"knots = 4":                              "knots",
 		"interval = \"x\"":                       "interval",
 	} {
