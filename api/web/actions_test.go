@@ -73,7 +73,8 @@ func TestFollowATransaction(t *testing.T) {
 	b.do(chromedp.Focus(chromedp.CSS("#follow")), chromedp.KeyEvent(kb.Enter))
 	b.await(`!document.querySelector("#allow").hidden`)
 	allow(cdpbrowser.PermissionSettingGranted)
-	b.do(chromedp.Click(chromedp.CSS("#allow")))
+	// The page hides the button whenever it draws itself with the permission, and the mouse would wait for it in vain.
+	eval[bool](b, `document.querySelector("#allow").click(), true`)
 	b.await(`document.querySelector("#allow").hidden`)
 
 	n.mine(4, "", 3)
