@@ -22,7 +22,7 @@ func newBlocks(c *cli) *cobra.Command {
 	}
 	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start the list at this `HEIGHT`. By default, the list ends with the newest block.")
 	cmd.Flags().Uint64Var(&limit, "limit", 20, "List at most `N` blocks.")
-	c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+	c.withAnyHistory(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := node.Status(ctx)
 		if err != nil {
 			return err
@@ -112,7 +112,7 @@ func printHeaders(out *printer, headers []*chain.Header, miners peernames.Names,
 }
 
 func newBlock(c *cli) *cobra.Command {
-	return c.withNode(c.withWide(&cobra.Command{
+	return c.withAnyHistory(c.withWide(&cobra.Command{
 		Use:   "block BLOCK",
 		Short: "Show one block, given its height, its hash or the word latest.",
 		Long: `Show one block, given its height, its hash or the word latest. The hash may be abbreviated as in

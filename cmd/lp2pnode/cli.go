@@ -145,10 +145,10 @@ func (c *cli) withDataDir(cmd *cobra.Command, run action, more ...string) *cobra
 	}, append(more, "data-dir")...)
 }
 
-// withNode makes a command ask a running node.
+// withNode makes a command ask a running node, which must have exactly the recoveries that the user has named.
 func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
-		node, err := c.options.client(ctx)
+	return c.withSettings(c.withAPI(addRecoveryFlag(cmd)), func(ctx context.Context, args []string) error {
+		node, err := c.client(ctx, cmd)
 		if err != nil {
 			return err
 		}
@@ -156,9 +156,21 @@ func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	}, "data-dir")
 }
 
-// withOneNode is withNode for commands that are about one particular node.
+// withAnyHistory is withNode for commands that only show or copy what a node has, whichever recoveries it has adopted.
+// A command that signs or judges what it reads must not use it.
+func (c *cli) withAnyHistory(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
+		node, err := c.options.clientOfAnyHistory(ctx)
+		if err != nil {
+			return err
+		}
+		return run(ctx, node, args)
+	}, "data-dir")
+}
+
+// withOneNode is withAnyHistory for commands that are about one particular node.
 func (c *cli) withOneNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return withOneAddress(c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return withOneAddress(c.withAnyHistory(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if err := requireOneNode(node); err != nil {
 			return err
 		}
@@ -166,12 +178,12 @@ func (c *cli) withOneNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	}))
 }
 
-// withNodeAndKeys is withNode for commands that refer to the user's keys.
-func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return withPurpose(c.withNode(cmd, run), toSign)
+// withAnyHistoryAndKeys is withAnyHistory for commands that refer to the user's keys.
+func (c *cli) withAnyHistoryAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return withPurpose(c.withAnyHistory(cmd, run), toSign)
 }
 
-// withAdmin is withNode for commands that need the node's token.
+// withAdmin is withOneNode for commands that need the node's token.
 func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if _, err := authorize(ctx, node); err != nil {

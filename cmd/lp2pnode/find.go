@@ -167,7 +167,7 @@ func (l *lookup) parseFlags(ctx context.Context, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("from") && input.Token(l.from) == "" {
 		return errors.New("--from is empty: pass the address that signed the records, or its organisation")
 	}
-	if l.node, err = l.options.client(ctx); err != nil || l.from == "" {
+	if l.node, err = l.options.clientOfAnyHistory(ctx); err != nil || l.from == "" {
 		return err
 	}
 	if err := l.parseFrom(ctx, input.Token(l.from)); err != nil {

@@ -159,10 +159,10 @@ func (l *location) nodeClient() *client.Client { return l.facts.clients[l.Node.A
 // hasNoNode reports whether it is known that the chain which the user means has no running node.
 func (l *location) hasNoNode() bool { return l.NoNode != "" && l.NoNode != locate.SeveralNodes }
 
-// client returns a client of the node that --api, LP2P_API or --config names, or else of the one that
+// clientOfAnyHistory returns a client of the node that --api, LP2P_API or --config names, or else of the one that
 // locate has found. If only a data directory is named, it is the node that uses it, and not another one
-// of this machine.
-func (o *options) client(ctx context.Context) (*client.Client, error) {
+// of this machine. Its reads accept any recovery, so use cli.client unless that is harmless.
+func (o *options) clientOfAnyHistory(ctx context.Context) (*client.Client, error) {
 	addr, dir := o.values["api"], o.node.DataDir
 	if addr.text == "off" {
 		return nil, usagef("%s is off: pass the address of a node with --api", addr.at("api"))

@@ -82,7 +82,7 @@ func countVotes(all *client.Organisations, v *client.Validators, b chain.Organis
 }
 
 func newOrganisationList(c *cli) *cobra.Command {
-	return c.withNode(c.withWide(&cobra.Command{
+	return c.withAnyHistory(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "Show the organisations, their administration keys, and open votes.",
 		Example: "  lp2pnode organisation list",

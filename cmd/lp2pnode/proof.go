@@ -212,7 +212,7 @@ func (p *packer) rules(ctx context.Context) (*chain.Rules, error) {
 		}
 		return chain.NewRules(params)
 	}
-	node, err := p.options.client(ctx)
+	node, err := p.options.clientOfAnyHistory(ctx)
 	if err != nil {
 		return nil, err
 	}

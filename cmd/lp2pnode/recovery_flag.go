@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -23,11 +24,18 @@ func addRecoveryFlag(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// limitRecoveries lets a client use only the nodes that have exactly the named recoveries.
-func (s *settings) limitRecoveries(cmd *cobra.Command, node *client.Client) error {
-	hashes, err := s.namedRecoveries(cmd)
+// client returns the client of a command. It uses only the nodes that have exactly the named recoveries.
+func (c *cli) client(ctx context.Context, cmd *cobra.Command) (*client.Client, error) {
+	node, err := c.options.clientOfAnyHistory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hashes, err := c.settings.namedRecoveries(cmd)
+	if err != nil {
+		return nil, err
+	}
 	node.TrustRecoveries(hashes...)
-	return err
+	return node, nil
 }
 
 // namedRecoveries returns the hashes of --recovery, of its variable, or of the configuration file.

@@ -138,6 +138,9 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		d.want("verify --html --predecessor @genesis.json --recovery "+strings.Repeat("1", 64)+lone, exitUsage, "a recovery that you have not named")
 		d.want("verify --html"+lone+named, exitSuccess, "<html")
 		d.want("records"+lone, exitSuccess, "diploma")
+		publish := "checkpoint publish @www --origin north.example.org/union --log-key @log.key --once" + lone
+		d.want(publish, exitFailure, "a recovery that you have not named, "+r.hash.String())
+		d.want(publish+named, exitSuccess, "")
 		r.checkSettings(current + lone)
 		r.checkLibrary(h)
 		d.want("status"+lone, exitSuccess, "recovery +"+r.hash.String()+"\n +all of this rests on a recovery")

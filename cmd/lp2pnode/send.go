@@ -96,10 +96,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
-		if s.node, err = c.options.client(ctx); err != nil {
-			return err
-		}
-		if err := c.settings.limitRecoveries(cmd, s.node); err != nil {
+		if s.node, err = c.client(ctx, cmd); err != nil {
 			return err
 		}
 		if s.wait || cmd.Flags().Changed("receipt") && !cmd.Flags().Changed("lines") { // lines do not wait for the node

@@ -106,10 +106,7 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if flags := cmd.Flags(); flags.Changed("rate") && !flags.Changed("item-rate") {
 		s.itemRate = s.rate
 	}
-	if err := s.prepare(ctx, log.Logger); err != nil {
-		return err
-	}
-	if err := s.settings.limitRecoveries(cmd, s.sender.node); err != nil {
+	if err := s.prepare(ctx, cmd, log.Logger); err != nil {
 		return err
 	}
 	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {
@@ -167,11 +164,11 @@ func (s *serveCommand) check(cmd *cobra.Command) error {
 }
 
 // prepare reads the certificate and the token, and checks that there is a key.
-func (s *serveCommand) prepare(ctx context.Context, log *slog.Logger) (err error) {
+func (s *serveCommand) prepare(ctx context.Context, cmd *cobra.Command, log *slog.Logger) (err error) {
 	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil { // Without a key, a named directory has no node either.
 		return err
 	}
-	if s.sender.node, err = s.options.client(ctx); err != nil {
+	if s.sender.node, err = s.client(ctx, cmd); err != nil {
 		return err
 	}
 	logWarnings(s.sender.node, log)

@@ -86,7 +86,7 @@ func (c *cli) prepareRequest(ctx context.Context, name string, key chain.Address
 		rules, err := chain.NewRules(params)
 		return rules, advice, err
 	}
-	node, err := c.options.client(ctx)
+	node, err := c.options.clientOfAnyHistory(ctx)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; without a node, pass --genesis FILE", err)
 	}
