@@ -28,26 +28,39 @@ func (s *Service) newVisit() visit {
 }
 
 // replaceInput records that the guest has opened a stream over a connection. It ends the earlier stream, and greets the
-// guest again. If that stream was on another connection, the program has started anew, and its old connections would
-// swallow blocks. Run opens another stream when they are closed.
+// guest again. If that stream was on another connection, the program may have started anew, and its old connections would
+// swallow blocks. Run opens another stream when they are closed. Or else its library has made a second connection, and
+// does not subscribe again. So the subscriptions stay, and the earlier stream has some time to deliver them.
 func (g *Guest) replaceInput(conn network.Conn, end context.CancelFunc) {
 	fresh := g.service.newVisit()
 	g.mu.Lock()
-	var stale []network.Conn
-	if g.inConn != nil {
+	defer g.mu.Unlock()
+	if g.inConn == conn {
 		g.endInput()
-		if g.inConn != conn {
-			g.visit = fresh
-			g.isOutStale = g.out.Conn() != conn
-			stale = []network.Conn{g.inConn, g.out.Conn()}
+		g.greet()
+	} else if g.inConn != nil {
+		for i, t := range g.topics {
+			fresh.topics[i].subscribed = t.subscribed
 		}
+		fresh.position = g.position
+		g.visit = fresh
+		g.isOutStale = g.out.Conn() != conn
+		endInput, stale := g.endInput, []network.Conn{g.inConn, g.out.Conn()}
+		time.AfterFunc(supplantTime, func() { g.supplant(endInput, stale) })
 		g.greet()
 	}
 	g.inConn = conn
 	g.endInput = end
+}
+
+// supplant ends an earlier stream of the guest, and closes connections unless they carry its newest one.
+func (g *Guest) supplant(endInput context.CancelFunc, stale []network.Conn) {
+	endInput()
+	g.mu.Lock()
+	newest := g.inConn
 	g.mu.Unlock()
 	for _, old := range stale {
-		if old != conn {
+		if old != newest {
 			_ = old.CloseWithError(network.ConnSupplanted) // The connection is gone even after an error.
 		}
 	}
