@@ -97,8 +97,9 @@ func TestIDsBeyondTheLimitWaitForTheirNextAnnouncement(t *testing.T) {
 			t.Errorf("want a part of the ids and a line in the log, got %d ids and:\n%s", len(s.wanted), &s.log)
 		}
 		s.announce(topicTransactions, ids...)
-		if !slices.Equal(s.wanted, ids) {
-			t.Errorf("want each of %d ids once, got %d", len(ids), len(s.wanted))
+		slices.Sort(s.wanted)
+		if sure := heededWants * idsPerWant; !slices.Equal(s.wanted[:sure], ids[:sure]) || s.wanted[sure] != s.wanted[sure+1] || !slices.Equal(slices.Compact(s.wanted), ids) {
+			t.Errorf("want each of %d ids, and those of the eleventh RPC again, got %d", len(ids), len(s.wanted))
 		}
 	})
 }

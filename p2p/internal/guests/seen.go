@@ -48,6 +48,16 @@ func (s seen) noteAnnouncement(id []byte) (isNew bool) {
 	return !isKnown
 }
 
+// forgetAnnouncements makes the node ask again for messages that have not come by their next announcement.
+func (s seen) forgetAnnouncements(ids []string) {
+	for _, id := range ids {
+		key := maphash.String(s.seed, id)
+		if content, _ := s.messages.Peek(key); content == 0 {
+			s.messages.Remove(key)
+		}
+	}
+}
+
 // noteMessage records a message of the guest, and reports whether it has arrived before. A library can send a message
 // and announce it too, which must not cost two penalties.
 func (s seen) noteMessage(author, seqno, data []byte) (isCopy bool) {

@@ -21,6 +21,8 @@ type visit struct {
 	needsHello  bool
 	wanted      []string // ids that it has announced, and for which the node has yet to ask
 	wantedBytes int
+	wants       int // RPCs with an IWANT since the last wantPause
+	lastWant    time.Time
 }
 
 func (s *Service) newVisit() visit {
