@@ -25,6 +25,7 @@ type Finality struct {
 	schedules lru.Cache[chain.Hash, schedule] // after blocks that were executed, or that cannot change them
 	conflict  atomic.Pointer[error]           // of decisions, or nil; written under mu
 	decisions []chain.Handover                // whose blocks are not final yet, ascending; guarded by mu
+	earlier   []*chain.Certificate            // for store.Batch during finalizeWith; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
 	// that a quorum has notarized. Written under mu.
 	required atomic.Pointer[chain.Cursor]
@@ -162,8 +163,15 @@ func (f *Finality) scheduleAfterLocked(c chain.Cursor) (schedule, error) {
 // becomes final as soon as sync has fetched it. Of a decision with a certificate, Finalize
 // finds the validators itself. The error matches ErrConflict if validators lied.
 func (f *Finality) Finalize(decisions ...chain.Handover) error {
+	return f.finalizeWith(nil, decisions...)
+}
+
+// finalizeWith is Finalize, and keeps verified certificates of earlier blocks of the best chain in the same commit.
+func (f *Finality) finalizeWith(earlier []*chain.Certificate, decisions ...chain.Handover) error {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
+	f.earlier = earlier
+	defer func() { f.earlier = nil }()
 	if err := f.Conflict(); err != nil {
 		return err
 	}
@@ -338,7 +346,7 @@ func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 			return fmt.Errorf("move to the chain of block %d %s: %w", c.Height, c.Hash, err)
 		}
 		if decision != nil {
-			batch.Decision = decision
+			batch.Decision, batch.Earlier = decision, f.earlier
 			batch.Handover = decision.Recovery != nil || decision.Certificate.Next != f.ledger.Final().Validators.Hash()
 		}
 		return f.ledger.commit(chain.Source{Origin: chain.FromFinality}, batch, best)

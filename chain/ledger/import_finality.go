@@ -225,19 +225,19 @@ func (r *decisionReader) adopt(recovery *chain.Recovery) error {
 	return r.ledger.Finality().Recover(*recovery)
 }
 
-// storeHeld makes the block of the last held certificate final, and fills the store's gaps with the others. It cannot
-// be interrupted, because receipts would then lack the certificates of blocks that are final already.
+// storeHeld makes the block of the last held certificate final, and keeps the others in the same commit. Those whose
+// blocks were final already fill the store's gaps.
 func (r *decisionReader) storeHeld() error {
 	if len(r.held) == 0 {
 		return nil
 	}
 	first, last := r.held[0], r.held[len(r.held)-1]
-	isNew, err := last.Seq > r.ledger.Final().Seq, r.ledger.WritesPaused()
-	if isNew && err == nil {
-		err = r.ledger.Finality().Finalize(chain.Handover{Certificate: last})
+	final, err := r.ledger.Final().Seq, r.ledger.WritesPaused()
+	if last.Seq > final && err == nil {
+		err = r.ledger.Finality().finalizeWith(r.held, chain.Handover{Certificate: last})
 	}
 	var gaps []store.Gap
-	if err == nil && (first != last || !isNew) {
+	if err == nil && first.Seq <= final {
 		gaps, err = r.ledger.store.Finality().Gaps(math.MaxInt)
 	}
 	for _, g := range gaps {

@@ -83,7 +83,7 @@ func (v view) proofFrom(height uint64) (*chain.Proof, error) {
 }
 
 // keepCertificates keeps what receipts need of a new decision and of the one before it.
-func (w *writer) keepCertificates(d *chain.Handover, handover bool) error {
+func (w *writer) keepCertificates(d *chain.Handover, handover bool, earlier []*chain.Certificate) error {
 	last, err := load(w.disk, decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
 		last, err = noDecision(), nil
@@ -102,7 +102,18 @@ func (w *writer) keepCertificates(d *chain.Handover, handover bool) error {
 		return err
 	}
 	// The last certificate shows other nodes that no decision between the two gives an earlier date.
-	return errors.Join(w.keep(&last), w.setGap(Gap{last.After().Seq, d.After().Seq}))
+	list, gaps := []chain.Handover{last}, []Gap{{last.After().Seq, d.After().Seq}}
+	for _, c := range earlier {
+		if c.Seq > last.After().Seq && c.Seq < d.After().Seq {
+			list = append(list, chain.Handover{Certificate: c})
+		}
+	}
+	if len(list) > 1 {
+		if gaps, err = w.disk.gapsBetween(context.Background(), append(list, *d)); err != nil {
+			return err
+		}
+	}
+	return w.keepWithGaps(list, gaps)
 }
 
 // noDecision stands for genesis, the final block before decision 1.

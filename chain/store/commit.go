@@ -52,6 +52,9 @@ type Batch struct {
 
 	Decision *chain.Handover // with the validators after the block; nil: no new one
 	Handover bool            // they differ from those before
+	// Earlier are verified certificates of the best chain, ascending and without handovers. Those between the last
+	// decision and Decision are kept, so that no crash leaves their blocks final without them.
+	Earlier []*chain.Certificate
 
 	rollback bool // delete the blocks above the new tip, and record no reorg
 }
@@ -227,7 +230,7 @@ func (w *writer) change(b *Batch) error {
 		err = w.addReorg(Reorg{At: b.At, Source: b.Source, Fork: fork, Old: tip.Header.Cursor(), New: w.tip})
 	}
 	if b.Decision != nil {
-		err = errors.Join(err, w.setDecision(b.Decision, b.Handover))
+		err = errors.Join(err, w.setDecision(b.Decision, b.Handover, b.Earlier))
 	}
 	return errors.Join(err, w.setAccounts())
 }

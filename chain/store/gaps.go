@@ -59,17 +59,21 @@ func (f Finality) FillGap(ctx context.Context, g Gap, certificates []*chain.Cert
 	if err != nil || slices.Equal(rest, []Gap{g}) {
 		return false, err
 	}
-	err = f.store.update(true, func(w *writer) (err error) {
+	err = f.store.update(true, func(w *writer) error {
 		w.remove(gapKey(g.After))
-		for i := range list {
-			err = cmp.Or(err, w.keep(&list[i]))
-		}
-		for _, part := range rest {
-			err = cmp.Or(err, w.setGap(part))
-		}
-		return err
+		return w.keepWithGaps(list, rest)
 	})
 	return err == nil, err
+}
+
+func (w *writer) keepWithGaps(list []chain.Handover, gaps []Gap) (err error) {
+	for i := range list {
+		err = cmp.Or(err, w.keep(&list[i]))
+	}
+	for _, g := range gaps {
+		err = cmp.Or(err, w.setGap(g))
+	}
+	return err
 }
 
 // mergeGap returns the ends of a gap, the handovers in it and the new certificates, ascending;
