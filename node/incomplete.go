@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"sync"
 	"time"
@@ -31,6 +32,9 @@ const (
 	maxLag       = 5 * time.Second
 	maxLagBlocks = 2
 )
+
+// untilCertified is the height in the note of a node that lacks only certificates. No store reaches it.
+const untilCertified = math.MaxUint64
 
 // catchUpNote is the content of catchUpFile.
 type catchUpNote struct {
@@ -71,8 +75,8 @@ func (d *Directory) Incomplete() error {
 	if d.nodeIncomplete != nil {
 		return d.nodeIncomplete()
 	}
-	if d.hasEnded() && !datadir.HasAside(d.cfg.FS, d.cfg.dir) { // The note may name a block above the end.
-		return nil
+	if d.hasEnded() { // The note may name a block above the end.
+		return checkComplete(d.cfg.FS, d.cfg.dir, untilCertified-1)
 	}
 	return checkComplete(d.cfg.FS, d.cfg.dir, d.reached())
 }
@@ -93,7 +97,7 @@ func (n *Node) incomplete() error {
 	switch found := n.conditions.Why(condition.Incomplete); {
 	case !found.Holds():
 		return nil
-	case found.Cause == condition.PartialChain:
+	case found.Cause == condition.PartialChain, found.Cause == condition.LacksCertificates:
 		return fmt.Errorf("%w: %s; wait until it has caught up; if no node has the rest, stop it and remove %s from its data directory", ErrIncomplete, found.Why, catchUpFile)
 	default:
 		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, found.Why)
@@ -112,6 +116,13 @@ func (n *Node) whyPartial() string {
 	}
 }
 
+func (n *Node) whyLacksCertificates() string {
+	if n.finalizer == nil || !n.finalizer.IsSearching() {
+		return ""
+	}
+	return "it is still fetching the certificates that date its receipts"
+}
+
 // catchUp remembers that the node is behind its peers, also after they have left.
 type catchUp struct {
 	mu     sync.Mutex
@@ -123,6 +134,9 @@ type catchUp struct {
 // load continues where the last run has stopped.
 func (c *catchUp) load(n *Node) {
 	c.saved = readCatchUpNote(n.cfg.FS, n.cfg.dir)
+	if n.finalizer != nil && c.saved == (catchUpNote{}) { // Old gaps may be permanent, and the node may have no peer to ask.
+		n.finalizer.AcceptGaps()
+	}
 	switch {
 	case c.saved.NeedsPeer:
 		c.target = c.saved.Height
@@ -189,6 +203,9 @@ func (c *catchUp) note(n *Node) catchUpNote {
 	}
 	if n.finalizer != nil && n.finalizer.AwaitsTrusted() != "" && n.Refetching() == "" {
 		return catchUpNote{Height: n.reached() + 1}
+	}
+	if n.whyLacksCertificates() != "" && n.Refetching() == "" {
+		return catchUpNote{Height: untilCertified}
 	}
 	return catchUpNote{}
 }
