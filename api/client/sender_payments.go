@@ -23,10 +23,10 @@ func (d *driver) checkPayments(ctx context.Context) error {
 			d.refuse(it, err)
 			continue
 		}
-		// A user who pays a receiver again may mean the new payment to take the place of the dormant one.
-		if i := slices.IndexFunc(dormant, func(tx *chain.Transaction) bool { return tx.To == it.want.To }); i >= 0 {
+		// A user who pays again may mean this payment or a later one to take the place of the dormant one.
+		if len(dormant) > 0 {
 			d.refuse(it, lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s",
-				dormant[i].ID(), dormant[i].Amount, dormant[i].To, d.adviseResume(ctx, dormant[i].ID())))
+				dormant[0].ID(), dormant[0].Amount, dormant[0].To, d.adviseResume(ctx, dormant[0].ID())))
 		}
 	}
 	return nil

@@ -91,7 +91,7 @@ func (r *report) contradiction() otherBlock {
 func (r *report) checkNodeAnswered() {
 	switch {
 	case r.unnamedRecoveries() == nil && r.Unanswered.Node != nil:
-		r.add(Valid, CodeNodeSilent, nil)
+		r.add(NotProved, CodeNodeSilent, nil)
 	case r.unnamedRecoveries() != nil && !r.has(CodeUntrustedRecovery):
 		r.add(NotProved, CodeUntrustedRecovery, nil)
 	}

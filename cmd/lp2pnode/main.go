@@ -146,7 +146,7 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		if err := c.refuseRepeatedAPI(cmd); err != nil {
 			return err
 		}
-		if purposeOf(cmd) == toJoin { // found and join write before their node starts
+		if p := purposeOf(cmd); p == toJoin || p != toStart && p != toDiagnose && cmd.Flags().Lookup("api") != nil {
 			if err := c.settings.refuseMisspeltVariables(); err != nil {
 				return err
 			}

@@ -43,6 +43,9 @@ func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result
 		hint := ""
 		if warning.Code == job.CodeNoQuorum {
 			hint = "; see lp2pnode validator list (in a permissioned network, a new node first needs lp2pnode member add)"
+			if !s.keys.canAsk() {
+				return fmt.Errorf("nothing was sent, because %w%s", warning, hint)
+			}
 		}
 		return s.keys.warnAndAsk(ctx, warning.Error()+hint, "Send it anyway?")
 	})

@@ -90,7 +90,7 @@ func Record(ctx context.Context, sender Sender, dir, receiptFile string, o Optio
 	var differs error
 	f, err := batchfile.Open(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = batchfile.Create(receiptFile, safefile.ReadersOf(dir, receiptFile), record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
+		f, err = batchfile.Create(receiptFile, safefile.Access{}, record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
 	} else if err == nil {
 		differs = compareAgain(ctx, f, files)
 	}

@@ -54,7 +54,7 @@ func RecordVersion(ctx context.Context, sender Sender, dir, folder string, o Opt
 	if err := prepareFolder(folder, files); err != nil {
 		return nil, err
 	}
-	next, err := lockFolder(folder, safefile.ReadersOf(dir, filepath.Join(folder, nextName)))
+	next, err := lockFolder(folder, safefile.Access{})
 	if err != nil {
 		return nil, err
 	}
