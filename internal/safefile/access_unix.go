@@ -35,21 +35,39 @@ func ReadersOf(source, target string) Access {
 	}
 	file := AccessOf(source)
 	a := Access{perm: file.perm & 0o066, owner: file.owner, group: file.group}
-	a.narrow(source, 0o4)
+	a.narrow(file, 0o4)
 	if info.IsDir() {
-		a.narrow(source, 0o1)
+		a.narrow(file, 0o1)
 	}
 	for dir := filepath.Dir(source); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if !strings.HasPrefix(target+"/", dir+"/") {
-			a.narrow(dir, 0o1)
+			a.narrow(AccessOf(dir), 0o1)
 		}
 	}
 	return a
 }
 
-// narrow leaves the readers who certainly have a permission at a path.
-func (a *Access) narrow(path string, permission fs.FileMode) {
-	at := AccessOf(path)
+// Narrow removes the readers who cannot read a file, or who cannot list and enter a directory. Call it on the result of
+// ReadersOf for each file below the source that the new file describes, and for the directories between them.
+func (a *Access) Narrow(path string, isDir bool) {
+	isForWriterOnly := a.perm == 0 && (a.owner == 0 || os.Geteuid() != 0) // Only root gives a file to another owner.
+	if isForWriterOnly {
+		return
+	}
+	at, byEntry := AccessOf(path), Public
+	a.narrow(at, 0o4)
+	byEntry.narrow(at, 0o4)
+	if isDir {
+		a.narrow(at, 0o1)
+		byEntry.narrow(at, 0o1)
+	}
+	if at.owner != a.owner && !byEntry.isPublic() {
+		a.owner = 0
+	}
+}
+
+// narrow leaves the readers who certainly have a permission at a file with the access at.
+func (a *Access) narrow(at Access, permission fs.FileMode) {
 	switch {
 	case at.perm&(permission<<3) == 0 || at.acl != "":
 		a.perm = 0
@@ -73,7 +91,7 @@ func resolve(path string) string {
 	return path
 }
 
-// grant gives a new, empty file its owner, group and mode. If the user may not choose that group, the
+// grant gives a new file its owner, group and mode. If the user may not choose that group, the
 // file stays as it was created. A disk without permissions is no error.
 func (a Access) grant(f *os.File) error {
 	if a.inherited {
@@ -94,6 +112,15 @@ func (a Access) grant(f *os.File) error {
 		_ = f.Chmod(perm)
 	}
 	return nil
+}
+
+// Grant gives a partial file that only its writer may read the access that LockPartial would have given it. It is for
+// a file whose readers are known only when its content is complete.
+func (l *Locked) Grant(a Access) error {
+	if a.isPublic() {
+		_ = l.Chmod(withUmask(a.initial(), l.Path)) // A disk without permissions is no error.
+	}
+	return a.grant(l.File)
 }
 
 // admits reports whether a user is among the readers.

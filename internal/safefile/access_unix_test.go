@@ -53,3 +53,43 @@ func TestACopyHasNoReaderThatItsSourceLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestRootGivesAFileOnlyToAnOwnerWhoCanReadAllThatItDescribes(t *testing.T) {
+	const user, other = 54321, 54322
+	defer syscall.Umask(syscall.Umask(0o022))
+	for _, c := range []struct {
+		dir, file, wantMode fs.FileMode
+		owner, wantOwner    int
+	}{
+		{0o755, 0o644, 0o644, other, user},
+		{0o755, 0o600, 0o600, user, user},
+		{0o755, 0o600, 0o600, other, 0},
+		{0o700, 0o644, 0o600, other, user},
+		{0o700, 0o600, 0o600, other, 0},
+	} {
+		if os.Geteuid() != 0 {
+			c.wantOwner = os.Geteuid()
+		}
+		dir := t.TempDir()
+		file, target := filepath.Join(dir, "file"), filepath.Join(dir, "list")
+		err := errors.Join(os.WriteFile(file, nil, c.file), os.Chmod(dir, c.dir))
+		if os.Geteuid() == 0 {
+			err = errors.Join(err, os.Chown(dir, user, user), os.Chown(file, c.owner, c.owner))
+		}
+		readers := safefile.ReadersOf(dir, target)
+		readers.Narrow(file, false)
+		l, errLock := safefile.Access{}.LockPartial(target)
+		if err := errors.Join(err, errLock); err != nil {
+			t.Fatal(err)
+		}
+		errGrant := l.Grant(readers)
+		info, err := l.Stat()
+		l.Discard()
+		if err := errors.Join(errGrant, err); err != nil {
+			t.Fatal(err)
+		}
+		if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != c.wantOwner || info.Mode() != c.wantMode {
+			t.Errorf("%+v: got the owner %d and the mode %v", c, owner, info.Mode())
+		}
+	}
+}

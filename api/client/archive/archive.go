@@ -72,7 +72,7 @@ var (
 
 // Record records the files in and below a directory as one batch, and waits for its receipt. If the
 // receipt file exists, Record continues with it, so you can repeat the call after any failure.
-// On Unix, a new receipt file has no readers but those of the directory.
+// On Unix, a new receipt file has only the readers who can read every file that it lists.
 //
 // If the receipt file is on the disk, Record returns a Result also with an error.
 func Record(ctx context.Context, sender Sender, dir, receiptFile string, o Options) (*Result, error) {
@@ -90,6 +90,7 @@ func Record(ctx context.Context, sender Sender, dir, receiptFile string, o Optio
 	var differs error
 	f, err := batchfile.Open(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
+		files.trackReaders(receiptFile)
 		f, err = batchfile.Create(receiptFile, safefile.Access{}, record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
 	} else if err == nil {
 		differs = compareAgain(ctx, f, files)
@@ -125,6 +126,9 @@ func addFiles(ctx context.Context, f *batchfile.File, files *tree, o Options) er
 		o.Progress(added)
 	}
 	if err := files.checkNotEmpty(ctx, added); err != nil {
+		return err
+	}
+	if err := f.Grant(files.readers.access); err != nil {
 		return err
 	}
 	_, err := f.Seal()

@@ -22,6 +22,7 @@ type tree struct {
 	ignore  *record.Patterns // of its own file, or nil
 	check   walk.IgnoreCheck
 	warn    func(error) // gets what the lists fail to keep out; nil unless the tree is recorded
+	readers *readers    // of a new receipt file, which the walk narrows; or nil
 	failed  int         // entries that could not be read
 }
 
@@ -65,6 +66,9 @@ func (t *tree) entries(ctx context.Context) iter.Seq[record.Entry] {
 				continue
 			} else if e.Err != nil {
 				t.failed++
+			}
+			if t.readers != nil {
+				t.readers.narrow(e)
 			}
 			if !yield(record.Entry{Path: e.Normal, SHA256: e.SHA256, Size: e.Size, Err: e.Err}) {
 				return

@@ -54,6 +54,7 @@ func RecordVersion(ctx context.Context, sender Sender, dir, folder string, o Opt
 	if err := prepareFolder(folder, files); err != nil {
 		return nil, err
 	}
+	files.trackReaders(filepath.Join(folder, nextName))
 	next, err := lockFolder(folder, safefile.Access{})
 	if err != nil {
 		return nil, err
@@ -134,7 +135,7 @@ func (m *versionMerge) conclude(ctx context.Context, s batchfile.Chain, folder s
 	if _, err := m.next.Seal(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(m.next.Flush(), safefile.Check(m.File)); err != nil {
+	if err := errors.Join(m.next.Flush(), m.next.Grant(m.files.readers.access), safefile.Check(m.File)); err != nil {
 		return nil, err
 	}
 	if err := m.next.Publish(m.File); err != nil {
