@@ -24,3 +24,13 @@ func Check(address chain.Address) error {
 	}
 	return nil
 }
+
+// CheckSigners is Check for addresses that will have to sign.
+func CheckSigners(addresses ...chain.Address) error {
+	for _, address := range addresses {
+		if Check(address) != nil {
+			return fmt.Errorf("no key can have the address %s: it is probably mistyped, so copy it again from its owner", address)
+		}
+	}
+	return nil
+}
