@@ -37,8 +37,8 @@ func TestApplicationOnItsPageWorks(t *testing.T) {
 	for _, c := range documentedCommands(t, applicationsPage) {
 		commands = append(commands, c.line)
 	}
-	besideNode := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "registry -node ") })
-	ofStock := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "lp2p.app:stock:") })
+	besideNode := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "> registry.token") })
+	ofStock := slices.IndexFunc(commands, func(line string) bool { return strings.Contains(line, "> stock.token") })
 	if besideNode < 1 || ofStock < besideNode {
 		t.Fatalf("want the registry alone, the registry beside a node, and then the stock, got %q", commands)
 	}
@@ -48,6 +48,7 @@ func TestApplicationOnItsPageWorks(t *testing.T) {
 		p.startTrialChain()
 		page.followRegistry(p, commands[:besideNode])
 		p.prepareKey()
+		p.output(commands[ofStock])
 		p.expect("! "+page.stock+" 2>&1", "has no validators")
 		p.stop()
 	})
@@ -59,7 +60,9 @@ func TestApplicationOnItsPageWorks(t *testing.T) {
 	})
 	t.Run("founded ledger", func(t *testing.T) {
 		p := &programmer{reader: foundOnDefaultPorts(t)}
-		page.followRegistry(p, commands[besideNode:ofStock])
+		p.expect("! "+page.registry+" -node http://127.0.0.1:9471 -dir refused 2>&1", "set REGISTRY_TOKEN")
+		p.output(commands[besideNode])
+		page.followRegistry(p, commands[besideNode+1:ofStock])
 		page.followStock(p, commands[ofStock:])
 	})
 }
@@ -73,9 +76,9 @@ type applicationPage struct {
 
 // startApplication runs a program until it serves its state, and returns its output and a function that ends it.
 func startApplication(p *programmer, line string) (out *lockedBuffer, stop func()) {
-	out, stop = p.background(line)
+	out, stop = p.background("env " + line) // The line may begin with a variable.
 	nodetest.Await(p.t, line, func() bool {
-		return p.shell(p.t.Context(), "curl -fs http://127.0.0.1:8080/v1/state/range").Run() == nil
+		return p.shell(p.t.Context(), "curl -fs http://127.0.0.1:8080/readyz").Run() == nil
 	})
 	return out, stop
 }
@@ -94,14 +97,17 @@ func (a applicationPage) followRegistry(p *programmer, commands []string) {
 	p.expect(commands[last]+" --fail", `12D3KooW\w+`)
 }
 
-// followStock runs the page's own application and the commands that call it, and compares the responses with the page.
+// followStock creates the token with the first command, and runs the page's own application and the commands that call it.
+// It compares the responses with the page.
 func (a applicationPage) followStock(p *programmer, commands []string) {
 	p.prepareKey()
+	p.output(commands[0])
 	out, stop := startApplication(p, a.stock)
 	defer stop()
-	id := p.field(commands[0], "id")
+	p.expect("curl -s http://127.0.0.1:8080/v1/state/range", `"status":401`)
+	id := p.field(commands[1], "id")
 	responses := ""
-	for _, line := range commands[1:] {
+	for _, line := range commands[2:] {
 		typed := strings.NewReplacer("/ID?", "/"+id+"?", "wait=10", "wait=60").Replace(line)
 		responses += strings.ReplaceAll(p.output(typed), id, "ID")
 	}

@@ -4,7 +4,8 @@
 //	curl -X POST http://127.0.0.1:8080/names/ada
 //	curl http://127.0.0.1:8080/v1/state/range
 //
-// If the environment variable REGISTRY_TOKEN is set, every request needs its value as a bearer token.
+// If the environment variable REGISTRY_TOKEN is set, every request needs its value as a bearer token. Beside a node
+// that demands a token, the registry starts only with that variable, or with -public.
 package main
 
 import (
@@ -114,6 +115,9 @@ func ownChain(ctx context.Context, dir string) *client.Client {
 // serve runs the registry until the process ends, which is safe at any moment.
 func serve(ctx context.Context, c *client.Client, dir, listen string, access app.HandlerConfig) {
 	a := must(app.Open(ctx, c, app.Config{Name: "registry", Apply: apply, Dir: filepath.Join(dir, "state")}))
+	if c.IsPrivate() && access.Token == "" && !access.Public { // Serve would refuse too, but cannot name the registry's settings.
+		log.Fatal("the node demands a token for reading, so set REGISTRY_TOKEN to a secret, or pass -public if everybody may use the registry")
+	}
 	go func() { log.Print(a.Run(ctx)) }() // the node goes on
 	path := filepath.Join(dir, "owner.key")
 	if err := newfile.Write(path, []byte(keys.Generate().Text()), 0o600); err != nil && !errors.Is(err, newfile.ErrExists) {
@@ -130,6 +134,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "address of the registry")
 	url := flag.String("node", "", "URL of the API of a node to use, instead of an own chain")
 	access := app.HandlerConfig{Token: os.Getenv("REGISTRY_TOKEN")}
+	flag.BoolVar(&access.Public, "public", false, "let everybody use the registry without REGISTRY_TOKEN, even if the node demands a token")
 	flag.Func("host", "a further `name` under which clients may call the registry; may be repeated", func(name string) error {
 		access.Hosts = append(access.Hosts, name)
 		return nil

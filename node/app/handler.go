@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
@@ -19,7 +20,8 @@ import (
 )
 
 // HandlerConfig configures [App.Serve] and [App.Handler]. With the zero value, everybody who reaches the
-// server can read the whole state.
+// server can read the whole state. If the node demands a token for reading, or its address has a password,
+// you therefore have to set Token or Public. Otherwise Serve fails, and Handler refuses every request.
 type HandlerConfig struct {
 	// Hosts are further names, without port, under which clients may call, such as that of a reverse
 	// proxy. Localhost and loopback addresses always work, and from other machines so do all IP
@@ -32,6 +34,9 @@ type HandlerConfig struct {
 	// Token, unless it is "", is what every request has to send as "Authorization: Bearer TOKEN". Shared caches
 	// must then not keep any response, unless one of your own routes sets another Cache-Control.
 	Token string
+	// Public declares that everybody may read the state, even if the node demands a token for reading. It has no
+	// effect if Token is set.
+	Public bool
 	// Extend adds your own routes, which get the same checks. Web pages of other origins cannot call
 	// those that write, even if CORSOrigins lists them. nil adds none.
 	Extend func(*http.ServeMux)
@@ -65,6 +70,7 @@ func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}, probes http.H
 	origin := http.NewCrossOriginProtection()
 	origins := httpguard.NewOrigins(cfg.CORSOrigins, []string{"ETag", "Link", "Retry-After", "WWW-Authenticate"}, a.cfg.Logger)
 	secret := input.Token(cfg.Token) // as token.Of reads it, without the line break of a file
+	logRefusal := sync.OnceFunc(func() { a.cfg.Logger.Error("requests are refused", "error", errPrivateLedger) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if cfg.Token != "" {
 			w.Header().Set("Cache-Control", "private")
@@ -73,7 +79,14 @@ func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}, probes http.H
 		_, pattern := mux.Handler(r)
 		probe := httpguard.ProbeAsGet(r)
 		isOwnProbe := probes != nil && pattern == "" && httpguard.IsProbe(probe)
+		wouldDisclose := a.wouldDisclose(cfg)
+		if wouldDisclose {
+			logRefusal()
+		}
 		switch {
+		case isOwnProbe && wouldDisclose && probe.URL.Path == "/readyz":
+			p := privateLedgerProblem()
+			httpguard.WriteHealth(w, httpguard.FailedCheck{Name: "access", Code: p.Code, Detail: p.Detail})
 		case isOwnProbe:
 			probes(w, probe)
 		case !hosts.Allow(r.Host, httpguard.ByLoopback(r)):
@@ -83,6 +96,8 @@ func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}, probes http.H
 			httpguard.AnswerPreflight(w, r)
 		case origin.Check(r) != nil || origins.Allow(r) && !isRead(r): // Check takes tauri://localhost for the host localhost
 			writeProblem(w, newProblem(http.StatusForbidden, "other_origin", "web pages of other origins cannot write: call the application from your own server"))
+		case wouldDisclose:
+			writeProblem(w, privateLedgerProblem())
 		case cfg.Token != "" && !token.Equal(secret, token.Of(r)):
 			w.Header().Set("WWW-Authenticate", fmt.Sprintf("Bearer realm=%q", a.cfg.Name))
 			writeProblem(w, newProblem(http.StatusUnauthorized, "unauthorized", "%s", cmp.Or(token.Mistake(token.Of(r)),

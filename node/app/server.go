@@ -18,6 +18,7 @@ const (
 
 // Serve serves [App.Handler] on a listener until ctx ends, and then closes the listener and returns nil.
 // The contexts of requests end with ctx. For HTTPS, pass a listener from [crypto/tls.NewListener].
+// If the node demands a token, Serve fails at once unless the configuration has a Token or is Public.
 //
 // Serve answers /livez and /readyz from its first moment, without a token, unless your own routes take these
 // paths. If no call of [App.Sync] has succeeded yet, Serve makes one, and all other requests wait for it.
@@ -30,6 +31,10 @@ const (
 func (a *App) Serve(ctx context.Context, l net.Listener, cfg HandlerConfig) error {
 	if l == nil {
 		return fmt.Errorf("serve the application %s: the listener is nil", a.cfg.Name)
+	}
+	if a.wouldDisclose(cfg) {
+		_ = l.Close() // Clients would otherwise wait for a server that never answers.
+		return fmt.Errorf("serve the application %s: %w", a.cfg.Name, errPrivateLedger)
 	}
 	handler := http.MaxBytesHandler(a.handler(cfg, make(chan struct{}, maxStateReads), a.answerProbe), httpguard.MaxBodyBytes)
 	if !a.hasSynced.Load() {
