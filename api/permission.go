@@ -61,8 +61,19 @@ func (a *access) protect(n *node.Node, auth Auth) {
 // identify returns the role of a request, and the request with a context that ends if its token is
 // revoked. The caller must call done.
 func (a *access) identify(r *http.Request) (_ *http.Request, who role, done func()) {
-	ctx, done := r.Context(), func() {}
-	switch secret := token.Of(r); {
+	ctx, who, done := a.roleOf(r.Context(), token.Of(r))
+	if who == stranger {
+		// A proxy may check a token of its own, which a command sends in both headers, and put the node's into Authorization.
+		ctx, who, done = a.roleOf(r.Context(), token.Bearer(r))
+	}
+	c := caller{mayRead: !a.private || who != stranger, reading: a.reading(), allowedOrigin: a.cors.Allow(r)}
+	return r.WithContext(context.WithValue(ctx, callerKey{}, c)), who, done
+}
+
+// roleOf returns the role that a token gives. For a reading token, the context ends when that is revoked. Call done
+// at the end of the request.
+func (a *access) roleOf(ctx context.Context, secret string) (_ context.Context, who role, done func()) {
+	switch {
 	case secret == "":
 	case token.Equal(secret, a.token):
 		who = operator
@@ -70,11 +81,10 @@ func (a *access) identify(r *http.Request) (_ *http.Request, who role, done func
 		who = reader
 	case a.readers != nil:
 		if inUse, end, valid := a.readers.Use(ctx, secret); valid {
-			ctx, done, who = inUse, end, reader
+			return inUse, reader, end
 		}
 	}
-	c := caller{mayRead: !a.private || who != stranger, reading: a.reading(), allowedOrigin: a.cors.Allow(r)}
-	return r.WithContext(context.WithValue(ctx, callerKey{}, c)), who, done
+	return ctx, who, func() {}
 }
 
 // reading says who may read.

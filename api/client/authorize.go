@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -63,15 +64,36 @@ func (c *Client) meetDemand(ctx context.Context) (access, error) {
 	return found, nil
 }
 
-// setToken adds a token to a request, beside the password of a proxy.
+// setToken adds a token to a request. It goes into two headers, because some proxies remove Authorization, whereas
+// others check it. The password of a proxy keeps Authorization for itself.
 func setToken(req *http.Request, secret string) {
-	switch {
-	case secret == "":
-	case req.URL.User != nil:
-		req.Header.Set(token.Header, secret)
-	default:
+	if secret == "" {
+		return
+	}
+	req.Header.Set(token.Header, secret)
+	if req.URL.User == nil {
 		req.Header.Set("Authorization", "Bearer "+secret)
 	}
+}
+
+// keepingToken returns an HTTP client whose redirects do not take the token to another server. The client of New
+// follows none, but a program may have replaced it, and net/http protects only the headers that it knows.
+func keepingToken(sender *http.Client) *http.Client {
+	const maxRedirects = 10 // as in net/http
+	guarded := *sender
+	guarded.CheckRedirect = func(req *http.Request, via []*http.Request) error {
+		if req.URL.Host != via[0].URL.Host {
+			req.Header.Del(token.Header)
+		}
+		if sender.CheckRedirect != nil {
+			return sender.CheckRedirect(req, via)
+		}
+		if len(via) >= maxRedirects {
+			return fmt.Errorf("stopped after %d redirects", maxRedirects)
+		}
+		return nil
+	}
+	return &guarded
 }
 
 // lacksToken reports whether a node has refused a request only because it has no valid token.

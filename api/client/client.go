@@ -207,7 +207,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 		req.Header.Set(chainview.AccountHeader, string(covered.key))
 	}
 	mark := c.highWater.mark()
-	resp, err := c.do(c.httpFor(to.url), req, wantType)
+	resp, err := c.do(keepingToken(c.httpFor(to.url)), req, wantType)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, c.unreachable(errors.Unwrap(err))
 	}

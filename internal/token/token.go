@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Header carries a token if a proxy needs the header Authorization for its password.
+	// Header carries a token past a proxy that removes the header Authorization, or needs it for its password.
 	Header = "Lp2p-Token"
 
 	// Protocol is the WebSocket subprotocol of a client that offers its token as a second one, after
@@ -34,8 +34,8 @@ func Of(r *http.Request) string {
 	if secret := r.Header.Get(Header); secret != "" {
 		return input.Token(secret)
 	}
-	if scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		return input.Token(secret)
+	if secret := Bearer(r); secret != "" {
+		return secret
 	}
 	for _, offer := range input.List(r.Header.Get("Sec-WebSocket-Protocol")) {
 		if secret, ok := strings.CutPrefix(offer, Protocol+"."); ok {
@@ -43,6 +43,15 @@ func Of(r *http.Request) string {
 		}
 	}
 	return ""
+}
+
+// Bearer returns the token in the header Authorization of a request, or "".
+func Bearer(r *http.Request) string {
+	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
+	}
+	return input.Token(secret)
 }
 
 // Equal reports whether two tokens are the same and not empty. Its time does not depend on where they differ.
