@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/invite"
 	"github.com/lp2pnode/lp2pnode/internal/input"
@@ -62,20 +63,40 @@ func (c *cli) withArgumentFromInput(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// readInvitation returns the invitation that hideInvitation has passed on, or else the first line of standard input.
+// readInvitation returns the invitation that hideInvitation has passed on, or else the invitation or address on standard
+// input. A mail may have wrapped an invitation, so it reads lines until that is complete. It waits for no further line,
+// because the questions of join use the same input.
 func (c *cli) readInvitation(ctx context.Context) (string, error) {
 	if invitation := c.env.get(invitationVariable); invitation != "" {
 		return invitation, nil
 	}
-	question := ""
-	if c.canAsk() {
-		question = "Invitation or address: "
+	in := io.LimitReader(c.in, maxInvitationBytes)
+	_, isTyped := screen.Descriptor(c.in)
+	if !isTyped { // At a terminal, the search for a byte order mark would wait for more than an empty line.
+		in = input.NewReader(in)
 	}
-	line, err := c.prompt(ctx, question, func() ([]byte, error) {
-		return bufio.NewReader(io.LimitReader(c.in, maxInvitationBytes)).ReadBytes('\n')
-	})
-	if err == nil && input.Trim(line) == "" {
-		return "", usagef("ADDRESS|INVITATION is missing: pass it as an argument or on standard input; see lp2pnode join --help")
+	lines := bufio.NewReader(in)
+	question, text := "Invitation or address: ", ""
+	for {
+		if !c.canAsk() {
+			question = ""
+		}
+		line, err := c.prompt(ctx, question, func() ([]byte, error) { return lines.ReadBytes('\n') })
+		if err != nil {
+			return "", err
+		}
+		text += input.Trim(line)
+		hasEnded := !strings.HasSuffix(line, "\n") || isTyped && input.Trim(line) == ""
+		needsMore := text == "" || invite.IsIncomplete(text) || founding.IsIncomplete(text)
+		if hasEnded && text == "" {
+			return "", usagef("ADDRESS|INVITATION is missing: pass it as an argument or on standard input; see lp2pnode join --help")
+		}
+		if hasEnded || !needsMore {
+			return text, nil
+		}
+		question = ""
+		if text == input.Trim(line) { // after the first line
+			question = "Reading the rest of the invitation, up to an empty line.\n"
+		}
 	}
-	return input.Trim(line), err
 }

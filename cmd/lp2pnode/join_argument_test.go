@@ -1,9 +1,18 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/lp2pnode/lp2pnode/internal/group/invite"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 func TestOnlyTheArgumentOfJoinIsHidden(t *testing.T) {
@@ -36,6 +45,41 @@ func TestJoinReadsItsArgumentFromStandardInput(t *testing.T) {
 		code := run(t.Context(), strings.Fields(row.line), []string{"XDG_DATA_HOME=" + t.TempDir()}, strings.NewReader(row.input), &out, &out)
 		if code != exitUsage || !strings.Contains(out.String(), row.want) {
 			t.Errorf("%s: want %q, got status %d and %s", row.line, row.want, code, &out)
+		}
+	}
+}
+
+func TestInvitationOnStandardInputIsReadAsPeopleSaveIt(t *testing.T) {
+	inviter, err := peer.Decode(string(keys.Generate().Address()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ordinary := invite.Token{Inviter: inviter}.String()
+	for _, whole := range []string{ordinary, "lp2pf1" + strings.TrimPrefix(ordinary, "lp2p1")} {
+		first, second := whole[:72], whole[72:]
+		utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(first + "\r\n" + second + "\r\n")
+		for _, c := range []struct {
+			input, want string
+			readsToEnd  bool
+		}{
+			{whole + "\n", whole, false},
+			{first + "\n" + second + "\n", whole, false},
+			{"\uFEFF\n  " + first + " \r\n\r\n  " + second + "\r\nRegards\n", whole, false},
+			{utf16, whole, false},
+			{first + "\n" + second, whole, true},
+			{first + "\n", first, true},
+			{first + "\n…\n", first + "…", false},
+			{"lp2p1.example.org\n", "lp2p1.example.org", false},
+			{"north\n", "north", false},
+		} {
+			in := io.Reader(strings.NewReader(c.input))
+			if !c.readsToEnd {
+				in = io.MultiReader(in, iotest.ErrReader(errors.New("it has waited for another line")))
+			}
+			got, err := newCLI(nil, in, io.Discard, io.Discard).readInvitation(t.Context())
+			if got != c.want || err != nil {
+				t.Errorf("%q: want %q, got %q and %v", c.input, c.want, got, err)
+			}
 		}
 	}
 }

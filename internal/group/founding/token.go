@@ -39,6 +39,12 @@ func newToken(chainID string, founder peer.ID) (t Token) {
 // IsToken reports whether a text is meant as the invitation to a founding.
 func IsToken(text string) bool { return strings.HasPrefix(input.Token(text), tokenPrefix) }
 
+// IsIncomplete is invite.IsIncomplete for the invitation to a founding.
+func IsIncomplete(text string) bool {
+	rest, ours := strings.CutPrefix(input.Token(text), tokenPrefix)
+	return ours && invite.IsIncomplete(ordinaryPrefix+rest)
+}
+
 // ParseToken reads a token. White space in it does not matter.
 func ParseToken(text string) (Token, error) {
 	rest, ours := strings.CutPrefix(input.Token(text), tokenPrefix)

@@ -114,6 +114,19 @@ func Parse(text string) (Token, error) {
 	return t, nil
 }
 
+// IsIncomplete reports whether a text begins like a token, and could become a valid one if more text followed.
+func IsIncomplete(text string) bool {
+	rest, ours := strings.CutPrefix(input.Token(text), tokenPrefix)
+	if !ours || len(rest) >= maxTokenText {
+		return false
+	}
+	if _, err := base58.Decode(rest); err != nil && rest != "" {
+		return false
+	}
+	_, err := Parse(text)
+	return err != nil
+}
+
 // Entries returns the inviter's addresses, each with its peer id.
 func (t Token) Entries() []string {
 	var entries []string

@@ -263,3 +263,16 @@ func TestJoinTriesAgainAfterALostConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOnlyTheBeginningOfATokenIsIncomplete(t *testing.T) {
+	_, inviter := Token{}.key()
+	whole := Token{Inviter: inviter}.String()
+	for text, want := range map[string]bool{
+		tokenPrefix: true, whole[:72]: true, whole[:40] + "\n" + whole[40:len(whole)-1]: true,
+		whole: false, "": false, "north": false, whole[:72] + ".": false, tokenPrefix + strings.Repeat("a", maxTokenText): false,
+	} {
+		if IsIncomplete(text) != want {
+			t.Errorf("%.80q: want %t", text, want)
+		}
+	}
+}
