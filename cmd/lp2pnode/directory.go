@@ -215,9 +215,11 @@ func directoryError(err error) error {
 		return fmt.Errorf("%w; name them with --data-dir or --genesis", err)
 	case vfs.IsNoSpaceError(err):
 		return fmt.Errorf("%w: free some space on that disk, or choose another directory with --data-dir", err)
-	case runtime.GOOS == "windows" && (errors.Is(err, writeProtected) || errors.Is(err, fs.ErrPermission) && !safefile.InUse(err)),
-		errors.As(err, new(*fs.PathError)) &&
-			(errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
+	case runtime.GOOS == "windows" && errors.Is(err, writeProtected),
+		errors.As(err, new(*fs.PathError)) && errors.Is(err, syscall.EROFS):
+		return fmt.Errorf("%w: copy the directory to a writable disk and name the copy with --data-dir, or choose another directory if it has no chain yet", err)
+	case runtime.GOOS == "windows" && errors.Is(err, fs.ErrPermission) && !safefile.InUse(err),
+		errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)):
 		return fmt.Errorf("%w: check that this user may write there, or choose another directory with --data-dir", err)
 	}
 	return err

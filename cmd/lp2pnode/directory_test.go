@@ -34,7 +34,7 @@ func TestUnusableDirectorySaysWhatToDo(t *testing.T) {
 	}{
 		{noDirectory, "lock data directory " + file + ": "},
 		{noDirectory, ": check that this user may write there, or choose another directory with --data-dir"},
-		{fmt.Errorf("lock: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.EROFS}), "read-only file system: check that"},
+		{fmt.Errorf("lock: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.EROFS}), "read-only file system: copy the directory to a writable disk"},
 		{fmt.Errorf("lock: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.EACCES}), "permission denied: check that"},
 		{fmt.Errorf("open: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.ENOSPC}), ": free some space on that disk, or choose another directory with --data-dir"},
 	} {
