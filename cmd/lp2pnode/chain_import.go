@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
 // importer has the flags of chain import.
@@ -83,10 +84,9 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		if len(d.Rules().Params.Validators) == 0 && i.finality == "" {
 			i.opts.Finality = nil // it is of another chain
 		}
+		before := d.Ledger().Tip().Tip
 		result, err := importBlocks(ctx, d, export.Unpack(in), bar, i.opts)
-		tip := d.Ledger().Tip().Tip
-		i.emit(fields{"added": result.Added, "skipped": result.Known, "height": tip.Height, "tip": tip.Hash})
-		i.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(result.Added, "block"), result.Known, tip.Height, tip.Hash)
+		err = cmp.Or(err, i.report(d, chain.Cursor{Height: before.Height, Hash: before.Hash}, result.Imported))
 		switch {
 		case errors.Is(err, ledger.ErrUntrustedRecovery):
 			return fmt.Errorf("import %s: %w; compare its hash with the other operators, and pass it with --recovery", path, err)
@@ -105,6 +105,38 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		}
 		return i.finishFinality(d, result.MissingFinal)
 	})
+}
+
+// report says what an import has done to a directory whose tip was before, also if the import has failed halfway.
+func (i *importer) report(d *node.Directory, before chain.Cursor, result ledger.Imported) error {
+	tip := d.Ledger().Tip().Tip
+	isKept, err := d.Store().OnBestChain(before)
+	isReverted := err == nil && !isKept
+	hasSideBranch := isKept && result.Added > tip.Height-before.Height
+	isOpen := i.willBeOpen()
+	i.emit(fields{
+		"added": result.Added, "skipped": result.Known, "height": tip.Height, "tip": tip.Hash,
+		"reverted": isReverted, "side_branch": hasSideBranch, "open": isOpen,
+	})
+	i.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(result.Added, "block"), result.Known, tip.Height, tip.Hash)
+	switch {
+	case isReverted:
+		i.out.printf("The imported branch has won, and the directory's own branch, which ended in block %d, is reverted. "+
+			"Once the node runs, lp2pnode forks shows what has become of its transactions.\n", before.Height)
+	case hasSideBranch:
+		i.out.printf("The directory's own branch has won, so the imported blocks that conflict with it are stored as a side branch.\n")
+	}
+	if isOpen && before.Height == 0 && result.Added > 0 { // An export does not say whether its network admits only members.
+		i.out.printf("The node of this directory will be open, so every peer that reaches it can read the chain. "+
+			"If the network admits only members, copy members.json from a member into %s before you start the node.\n", printable(d.Path()))
+	}
+	return err
+}
+
+// willBeOpen reports whether a node that starts on the data directory admits every peer.
+func (i *importer) willBeOpen() bool {
+	o, err := i.settings.chainOptions()
+	return err == nil && !doctor.AdmitsOnlyMembers(i.settings.applyDirectorySettings(io.Discard, o.node, "members-only"))
 }
 
 // cureForFuture says how to go on after a block that is ahead of a right clock.
