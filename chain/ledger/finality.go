@@ -24,12 +24,17 @@ type Finality struct {
 	ledger    *Ledger
 	schedules lru.Cache[chain.Hash, schedule] // after blocks that were executed, or that cannot change them
 	conflict  atomic.Pointer[error]           // of decisions, or nil; written under mu
-	decisions []chain.Handover                // whose blocks are not final yet, ascending; guarded by mu
-	earlier   []*chain.Certificate            // for store.Batch during finalizeWith; guarded by mu
+	decisions []pendingDecision               // ascending; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
 	// that a quorum has notarized. Written under mu.
 	required atomic.Pointer[chain.Cursor]
 	trusted  trustedBlock // guarded by mu
+}
+
+// pendingDecision is a valid decision whose block is not final yet.
+type pendingDecision struct {
+	chain.Handover
+	earlier []*chain.Certificate // are stored in the same commit; see store.Batch.Earlier
 }
 
 // schedule is what decides who may produce the children of a block.
@@ -170,8 +175,6 @@ func (f *Finality) Finalize(decisions ...chain.Handover) error {
 func (f *Finality) finalizeWith(earlier []*chain.Certificate, decisions ...chain.Handover) error {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	f.earlier = earlier
-	defer func() { f.earlier = nil }()
 	if err := f.Conflict(); err != nil {
 		return err
 	}
@@ -181,7 +184,8 @@ func (f *Finality) finalizeWith(earlier []*chain.Certificate, decisions ...chain
 	}
 	for _, d := range decisions {
 		if seq := d.After().Seq; seq > last {
-			f.decisions, last = append(f.decisions, d), seq
+			f.decisions = append(f.decisions, pendingDecision{d, earlier})
+			last = seq
 			certified := d.Block()
 			f.ledger.certified.Store(&certified)
 			f.ledger.changed.send()
@@ -202,7 +206,7 @@ func (f *Finality) RefuseCertified(c chain.Cursor) error {
 	defer f.ledger.mu.Unlock()
 	for _, d := range f.decisions {
 		if d.Block() == c {
-			return f.saveConflict(&d)
+			return f.saveConflict(&d.Handover)
 		}
 	}
 	return f.Conflict()
@@ -266,7 +270,7 @@ func (f *Finality) finalize() error {
 			if !stored {
 				return nil // sync has to fetch it
 			}
-			if err := f.finalizeStored(d); err != nil {
+			if err := f.finalizeStored(&d.Handover, d.earlier); err != nil {
 				return err
 			}
 		}
@@ -277,7 +281,7 @@ func (f *Finality) finalize() error {
 	return nil
 }
 
-func (f *Finality) finalizeStored(d *chain.Handover) error {
+func (f *Finality) finalizeStored(d *chain.Handover, earlier []*chain.Certificate) error {
 	final, c := f.ledger.Final(), d.Block()
 	on, err := f.ledger.contains(c, final.Cursor, nil)
 	if err != nil {
@@ -302,7 +306,7 @@ func (f *Finality) finalizeStored(d *chain.Handover) error {
 	if d.Certificate != nil {
 		d.Validators = validators
 	}
-	return f.moveTo(c, d)
+	return f.moveTo(c, d, earlier...)
 }
 
 // Require moves to the best chain that contains a block which a quorum has notarized. The
@@ -328,8 +332,8 @@ func (f *Finality) Require(c chain.Cursor) error {
 }
 
 // moveTo moves to the best chain that contains a block, and saves a decision if there is
-// one. With mu held.
-func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
+// one, together with the certificates of earlier decisions. With mu held.
+func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover, earlier ...*chain.Certificate) error {
 	for {
 		best, err := f.tipAfter(c, decision)
 		if err != nil {
@@ -346,7 +350,8 @@ func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 			return fmt.Errorf("move to the chain of block %d %s: %w", c.Height, c.Hash, err)
 		}
 		if decision != nil {
-			batch.Decision, batch.Earlier = decision, f.earlier
+			batch.Decision = decision
+			batch.Earlier = earlier
 			batch.Handover = decision.Recovery != nil || decision.Certificate.Next != f.ledger.Final().Validators.Hash()
 		}
 		return f.ledger.commit(chain.Source{Origin: chain.FromFinality}, batch, best)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/sigbatch"
 )
@@ -225,28 +224,39 @@ func (r *decisionReader) adopt(recovery *chain.Recovery) error {
 	return r.ledger.Finality().Recover(*recovery)
 }
 
-// storeHeld makes the block of the last held certificate final, and keeps the others in the same commit. Those whose
-// blocks were final already fill the store's gaps.
+// storeHeld makes the block of the last held certificate final, and keeps the others in the same commit. With two
+// commits, a crash would leave final blocks without their certificates, and their receipts would get later dates.
 func (r *decisionReader) storeHeld() error {
 	if len(r.held) == 0 {
 		return nil
 	}
-	first, last := r.held[0], r.held[len(r.held)-1]
-	final, err := r.ledger.Final().Seq, r.ledger.WritesPaused()
-	if last.Seq > final && err == nil {
-		err = r.ledger.Finality().finalizeWith(r.held, chain.Handover{Certificate: last})
+	if err := r.ledger.WritesPaused(); err != nil {
+		return err
 	}
-	var gaps []store.Gap
-	if err == nil && first.Seq <= final {
-		gaps, err = r.ledger.store.Finality().Gaps(math.MaxInt)
-	}
-	for _, g := range gaps {
-		if err == nil && g.After < last.Seq && g.Before > first.Seq {
-			_, err = r.ledger.store.Finality().FillGap(context.Background(), g, r.held)
+	final := r.ledger.Final().Seq
+	if last := r.held[len(r.held)-1]; last.Seq > final {
+		if err := r.ledger.Finality().finalizeWith(r.held, chain.Handover{Certificate: last}); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		r.held = nil
+	if err := r.fillGapsUpTo(final); err != nil {
+		return err
+	}
+	r.held = nil
+	return nil
+}
+
+// fillGapsUpTo offers the held certificates to the gaps up to a decision, whose blocks were final before.
+func (r *decisionReader) fillGapsUpTo(seq uint64) error {
+	first, last := r.held[0].Seq, min(r.held[len(r.held)-1].Seq, seq)
+	if first > last {
+		return nil
+	}
+	gaps, err := r.ledger.store.Finality().Gaps(math.MaxInt)
+	for _, g := range gaps {
+		if err == nil && g.After < last && g.Before > first {
+			_, err = r.ledger.store.Finality().FillGap(context.Background(), g, r.held)
+		}
 	}
 	return err
 }

@@ -82,7 +82,7 @@ func (v view) proofFrom(height uint64) (*chain.Proof, error) {
 	return v.proofOf(first.Certificate)
 }
 
-// keepCertificates keeps what receipts need of a new decision and of the one before it.
+// keepCertificates keeps what receipts need of a new decision, of the last one, and of those between the two.
 func (w *writer) keepCertificates(d *chain.Handover, handover bool, earlier []*chain.Certificate) error {
 	last, err := load(w.disk, decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
@@ -102,16 +102,19 @@ func (w *writer) keepCertificates(d *chain.Handover, handover bool, earlier []*c
 		return err
 	}
 	// The last certificate shows other nodes that no decision between the two gives an earlier date.
-	list, gaps := []chain.Handover{last}, []Gap{{last.After().Seq, d.After().Seq}}
+	list := []chain.Handover{last}
+	skipped := Gap{last.After().Seq, d.After().Seq}
 	for _, c := range earlier {
-		if c.Seq > last.After().Seq && c.Seq < d.After().Seq {
+		if skipped.After < c.Seq && c.Seq < skipped.Before {
 			list = append(list, chain.Handover{Certificate: c})
 		}
 	}
-	if len(list) > 1 {
-		if gaps, err = w.disk.gapsBetween(context.Background(), append(list, *d)); err != nil {
-			return err
-		}
+	if len(list) == 1 { // The blocks may not be on the best chain yet, so FillGap finds out later whether they are empty.
+		return w.keepWithGaps(list, []Gap{skipped})
+	}
+	gaps, err := w.disk.gapsBetween(context.Background(), append(list, *d))
+	if err != nil {
+		return err
 	}
 	return w.keepWithGaps(list, gaps)
 }
