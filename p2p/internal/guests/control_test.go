@@ -96,10 +96,36 @@ func TestIDsBeyondTheLimitWaitForTheirNextAnnouncement(t *testing.T) {
 		if s.logged(tooFastReason) != 1 || len(s.wanted) == 0 || len(s.wanted)*maxIDBytes > maxWantedBytes {
 			t.Errorf("want a part of the ids and a line in the log, got %d ids and:\n%s", len(s.wanted), &s.log)
 		}
+		s.wanted = s.wanted[:heededWants*idsPerWant] // The node asks for the others again.
 		s.announce(topicTransactions, ids...)
-		slices.Sort(s.wanted)
-		if sure := heededWants * idsPerWant; !slices.Equal(s.wanted[:sure], ids[:sure]) || s.wanted[sure] != s.wanted[sure+1] || !slices.Equal(slices.Compact(s.wanted), ids) {
-			t.Errorf("want each of %d ids, and those of the eleventh RPC again, got %d", len(ids), len(s.wanted))
+		if !slices.Equal(s.wanted, ids) {
+			t.Errorf("want each of %d ids once, got %d", len(ids), len(s.wanted))
+		}
+	})
+}
+
+func TestIDsThatALibraryMayHaveIgnoredAreAskedForAgain(t *testing.T) {
+	inGossipScene(t, func(t *testing.T, s *scene) {
+		ids := series("guest", heededWants+2)
+		heartbeat := func() (wanted []string) {
+			time.Sleep(time.Second)
+			for _, id := range ids { // Each gets an IWANT of its own.
+				s.announce(topicTransactions, id)
+			}
+			s.locked(func() { wanted, s.wanted = s.wanted, nil })
+			return wanted
+		}
+		if wanted := heartbeat(); !slices.Equal(wanted, ids) {
+			t.Errorf("want all ids, got %q", wanted)
+		}
+		last := publishing(topicTransactions, "guest", "the last message")
+		last.Publish[0].Seqno = fmt.Append(nil, len(ids))
+		s.send(last)
+		if wanted := heartbeat(); !slices.Equal(wanted, ids[heededWants:heededWants+1]) {
+			t.Errorf("want only the eleventh id again, got %q", wanted)
+		}
+		if wanted := heartbeat(); len(wanted) > 0 {
+			t.Errorf("want no third request, got %q", wanted)
 		}
 	})
 }

@@ -21,8 +21,8 @@ type visit struct {
 	needsHello  bool
 	wanted      []string // ids that it has announced, and for which the node has yet to ask
 	wantedBytes int
-	wants       int // RPCs with an IWANT since the last wantPause
-	lastWant    time.Time
+	wants       int       // RPCs with an IWANT since the last wantPause
+	lastWant    time.Time // of those RPCs
 }
 
 func (s *Service) newVisit() visit {
@@ -30,24 +30,30 @@ func (s *Service) newVisit() visit {
 }
 
 // replaceInput records that the guest has opened a stream over a connection. It ends the earlier stream, and greets the
-// guest again. If that stream was on another connection, the program may have started anew, and its old connections would
-// swallow blocks. Run opens another stream when they are closed. Or else its library has made a second connection, and
-// does not subscribe again. So the subscriptions stay, and the earlier stream has some time to deliver them.
+// guest again.
+//
+// A stream on another connection has two causes, which the node cannot tell apart. The program may have started anew, and
+// its old connections would then swallow blocks, so they are closed, and Run opens another stream. Or its library has
+// made a second connection, and subscribes only once, as that of Rust does. So the subscriptions and the position stay,
+// and the earlier stream has some time to deliver a subscription that is still on its way.
 func (g *Guest) replaceInput(conn network.Conn, end context.CancelFunc) {
 	fresh := g.service.newVisit()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.inConn == conn {
+	switch g.inConn {
+	case nil:
+	case conn:
 		g.endInput()
 		g.greet()
-	} else if g.inConn != nil {
+	default:
 		for i, t := range g.topics {
 			fresh.topics[i].subscribed = t.subscribed
 		}
 		fresh.position = g.position
 		g.visit = fresh
 		g.isOutStale = g.out.Conn() != conn
-		endInput, stale := g.endInput, []network.Conn{g.inConn, g.out.Conn()}
+		endInput := g.endInput
+		stale := []network.Conn{g.inConn, g.out.Conn()}
 		time.AfterFunc(supplantTime, func() { g.supplant(endInput, stale) })
 		g.greet()
 	}
