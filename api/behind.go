@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -75,6 +76,9 @@ func whyKnownBehind(n *node.Node) string {
 	code, why := n.KnownBehind()
 	if code == "" {
 		code, why = n.NotSynced()
+	}
+	if code == problems.FetchingCertificates { // The node has the latest blocks.
+		return ""
 	}
 	if code != "catching_up" {
 		return why

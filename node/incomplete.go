@@ -1,11 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"sync"
 	"time"
@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -33,13 +34,11 @@ const (
 	maxLagBlocks = 2
 )
 
-// untilCertified is the height in the note of a node that lacks only certificates. No store reaches it.
-const untilCertified = math.MaxUint64
-
 // catchUpNote is the content of catchUpFile.
 type catchUpNote struct {
 	Height    uint64 `json:"height"`              // the note is out of date once the store has come so far
 	NeedsPeer bool   `json:"needs_peer,omitzero"` // only a peer can show that the node has caught up
+	Searching int64  `json:"searching,omitzero"`  // when the first search for certificates was last under way, in Unix seconds
 }
 
 // readCatchUpNote returns the zero value if there is no valid note.
@@ -70,15 +69,15 @@ func (d *Directory) reached() uint64 {
 // Incomplete returns an error that matches ErrIncomplete if the directory's node was stopped while it
 // fetched the chain again after damage, or while it caught up with its peers. Otherwise it returns nil.
 // The directory of a running node returns that error while the node does either, or lacks a block that it
-// knows to be final.
+// knows to be final. Both return ErrFetchingCertificates during the first search for missing certificates.
 func (d *Directory) Incomplete() error {
 	if d.nodeIncomplete != nil {
 		return d.nodeIncomplete()
 	}
-	if d.hasEnded() { // The note may name a block above the end.
-		return checkComplete(d.cfg.FS, d.cfg.dir, untilCertified-1)
+	if d.hasEnded() && !datadir.HasAside(d.cfg.FS, d.cfg.dir) { // The note may name a block above the end.
+		return d.checkSearchEnded()
 	}
-	return checkComplete(d.cfg.FS, d.cfg.dir, d.reached())
+	return cmp.Or(checkComplete(d.cfg.FS, d.cfg.dir, d.reached()), d.checkSearchEnded())
 }
 
 // checkComplete is Directory.Incomplete for a directory whose store has reached a height.
@@ -97,8 +96,10 @@ func (n *Node) incomplete() error {
 	switch found := n.conditions.Why(condition.Incomplete); {
 	case !found.Holds():
 		return nil
-	case found.Cause == condition.PartialChain, found.Cause == condition.LacksCertificates:
+	case found.Cause == condition.PartialChain:
 		return fmt.Errorf("%w: %s; wait until it has caught up; if no node has the rest, stop it and remove %s from its data directory", ErrIncomplete, found.Why, catchUpFile)
+	case found.Cause == condition.FetchingCertificates:
+		return fmt.Errorf("%w: %s; wait until it is ready; it gives up after %s without progress", ErrFetchingCertificates, found.Why, finalizer.SearchTimeout)
 	default:
 		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, found.Why)
 	}
@@ -116,13 +117,6 @@ func (n *Node) whyPartial() string {
 	}
 }
 
-func (n *Node) whyLacksCertificates() string {
-	if n.finalizer == nil || !n.finalizer.IsSearching() {
-		return ""
-	}
-	return "it is still fetching the certificates that date its receipts"
-}
-
 // catchUp remembers that the node is behind its peers, also after they have left.
 type catchUp struct {
 	mu     sync.Mutex
@@ -134,8 +128,8 @@ type catchUp struct {
 // load continues where the last run has stopped.
 func (c *catchUp) load(n *Node) {
 	c.saved = readCatchUpNote(n.cfg.FS, n.cfg.dir)
-	if n.finalizer != nil && c.saved == (catchUpNote{}) { // Old gaps may be permanent, and the node may have no peer to ask.
-		n.finalizer.AcceptGaps()
+	if n.finalizer != nil && c.saved != (catchUpNote{}) { // A crash may have come before the search was noted.
+		n.finalizer.ResumeSearch()
 	}
 	switch {
 	case c.saved.NeedsPeer:
@@ -192,9 +186,18 @@ func (c *catchUp) peersSuffice(n *Node) bool {
 	return validators.HasQuorum(power)
 }
 
-// note returns what catchUpFile should have now, or the zero value. A refetch needs no note, because
-// the store that was set aside shows it.
+// note returns what catchUpFile should have now, or the zero value.
 func (c *catchUp) note(n *Node) catchUpNote {
+	note := c.noteOfBlocks(n)
+	if n.whyFetchingCertificates() != "" {
+		note.Searching = n.cfg.Now().Unix()
+	}
+	return note
+}
+
+// noteOfBlocks is note without the search for certificates. A refetch needs no note, because the store that was set
+// aside shows it.
+func (c *catchUp) noteOfBlocks(n *Node) catchUpNote {
 	if target := c.update(n); target > 0 && n.Refetching() == "" {
 		return catchUpNote{Height: target, NeedsPeer: true}
 	}
@@ -203,9 +206,6 @@ func (c *catchUp) note(n *Node) catchUpNote {
 	}
 	if n.finalizer != nil && n.finalizer.AwaitsTrusted() != "" && n.Refetching() == "" {
 		return catchUpNote{Height: n.reached() + 1}
-	}
-	if n.whyLacksCertificates() != "" && n.Refetching() == "" {
-		return catchUpNote{Height: untilCertified}
 	}
 	return catchUpNote{}
 }
@@ -220,7 +220,7 @@ func (c *catchUp) save(n *Node) {
 	case note == catchUpNote{}:
 		err = removeCatchUpNote(n.cfg.FS, n.cfg.dir)
 	default:
-		raw, _ := json.Marshal(note) // a number and a bool
+		raw, _ := json.Marshal(note) // numbers and a bool
 		err = datadir.Replace(n.cfg.FS, n.cfg.path(catchUpFile), append(raw, '\n'))
 	}
 	if err != nil {

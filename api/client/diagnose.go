@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 // The codes of a Diagnosis. It may also have CodeBehind, or that of an error. SendProgress.Delay has CodeLeftOut
@@ -68,6 +69,9 @@ func (c *Client) Diagnose(ctx context.Context, id chain.Hash, since uint64) (s *
 		found = append(found, Diagnosis{Code: CodeBehind, Detail: lag, Fix: "wait, or use another node"})
 	}
 	for _, p := range s.Problems {
+		if p.Code == problems.FetchingCertificates { // It delays no transaction.
+			continue
+		}
 		d := Diagnosis{Code: CodeCheckFailed, Detail: p.Name + ": " + p.Detail, Fix: p.Fix}
 		if p.Name == "finality" {
 			d.Code = CodeNoFinality
@@ -87,12 +91,13 @@ func (c *Client) Diagnose(ctx context.Context, id chain.Hash, since uint64) (s *
 
 // Lag says why the status shows that the node lacks blocks, or cannot know of them. Otherwise it returns "".
 func (s *Status) Lag() string {
+	lacksBlocks := !s.Synced && !s.FetchingCertificates
 	switch {
-	case !s.Synced && s.SyncWaiting != "":
+	case lacksBlocks && s.SyncWaiting != "":
 		return "the node is not synced: " + s.SyncWaiting
-	case !s.Synced && s.SyncTarget > 0:
+	case lacksBlocks && s.SyncTarget > 0:
 		return fmt.Sprintf("the node is not synced: it has block %d of %d", s.Height, s.SyncTarget)
-	case !s.Synced:
+	case lacksBlocks:
 		return "the node is not synced"
 	case !s.hasNodes() && s.fails("peers"), s.CutOffCode == "no_peers" && s.expectsPeers():
 		return "the node has no peers"

@@ -27,6 +27,9 @@ func TestDiagnoseDecidesByFacts(t *testing.T) {
 		"a stalled chain":          {status: Status{Synced: true, Peers: 1, TipTimestamp: halfAnHourAgo}, interval: time.Second, want: []Code{CodeNoBlocks}},
 		"catching up":              {status: Status{Mining: true, SyncTarget: 9}, want: []Code{CodeBehind}},
 		"cut off":                  {status: Status{Synced: true, Mining: true, Final: &chain.Cursor{}}, behind: "any words", want: []Code{CodeBehind}},
+		"fetching certificates": {status: Status{
+			Mining: true, SyncWaiting: "any words", FetchingCertificates: true, Problems: []Check{{Name: "sync", Code: "fetching_certificates"}},
+		}},
 		"failing checks": {
 			status: Status{Synced: true, Mining: true, Problems: []Check{{Name: "finality"}, {Name: "disk"}}},
 			want:   []Code{CodeNoFinality, CodeCheckFailed},

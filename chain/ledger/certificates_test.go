@@ -96,3 +96,37 @@ func TestGapStaysUntilEachRecordHasItsFirstCertificate(t *testing.T) {
 		w.requireDates(row.want)
 	}
 }
+
+func TestImportLeavesNoGapAfterACrashAtAnyCommit(t *testing.T) {
+	original := decided(t, vfs.NewMem(), 1, 2, 3, 4, 5, 6, 7, 8)
+	disk := vfs.NewCrashableMem()
+	w := newValidated(t, disk)
+	var crashes []vfs.FS
+	w.stored = func() { crashes = append(crashes, disk.CrashClone(vfs.CrashCloneCfg{})) }
+	w.requireImport(original.export(), original)
+	w.stored = nil
+	finals := 0
+	for _, crashed := range crashes {
+		if err := w.store.Close(); err != nil {
+			t.Fatal(err)
+		}
+		w.restart(crashed)
+		if w.ledger.Final().Seq > 0 {
+			finals++
+			w.requireDates("b i i []")
+		}
+	}
+	if finals == 0 {
+		t.Errorf("none of %d commits has made a block final", len(crashes))
+	}
+}
+
+func TestImportKeepsTheGapOfItsExport(t *testing.T) {
+	original := decided(t, vfs.NewMem(), 1, 2, 8)
+	w := newValidated(t, vfs.NewMem())
+	w.requireImport(original.export(), original)
+	w.requireDates("b k k [{2 8}]")
+	if lacks, err := w.store.Finality().LacksCertificates(t.Context()); !lacks {
+		t.Errorf("want missing certificates, got %v", err)
+	}
+}

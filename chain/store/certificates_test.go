@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -26,5 +27,27 @@ func TestLastCertificateOfAnEarlierReleaseStays(t *testing.T) {
 	}
 	if gaps, err := s.Finality().Gaps(9); !slices.Equal(gaps, []Gap{{0, 4}}) {
 		t.Errorf("want a gap before decision 4, got %v, %v", gaps, err)
+	}
+}
+
+func TestOnlyAGapWithTransactionsLacksCertificates(t *testing.T) {
+	for _, isEarlyRelease := range []bool{false, true} {
+		for _, transactions := range []int{0, 1} {
+			c := newToy(t, "toy")
+			s, blocks := open(t, vfs.NewMem(), c.rules), c.chain(t, c.genesis, 6, transactions)
+			commit(t, s, change(c.genesis, blocks[5], blocks...))
+			last := &chain.Handover{Certificate: &chain.Certificate{Block: blocks[5].Hash, Height: 6, Seq: 6}}
+			err := s.update(true, func(w *writer) error {
+				if !isEarlyRelease {
+					w.set(keepingKey, nil)
+					return errors.Join(w.setGap(Gap{0, 6}), w.setJSON(decisionKey, last))
+				}
+				return w.setJSON(decisionKey, last)
+			})
+			lacks, errLacks := s.Finality().LacksCertificates(t.Context())
+			if err := errors.Join(err, errLacks); err != nil || lacks != (transactions > 0) {
+				t.Errorf("early release %t, %d transactions in each block: got %t, %v", isEarlyRelease, transactions, lacks, err)
+			}
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -39,6 +40,41 @@ func (v view) gaps(limit int) ([]Gap, error) {
 	return collect(v.rows(gapKey(0), []byte{finalityRow, 'g' + 1}, true), limit, decodeJSON[Gap])
 }
 
+// LacksCertificates reports whether a missing certificate may give a receipt an earlier date. Unlike Gaps, it leaves
+// out a gap whose blocks are all empty, for which it may have to read their headers.
+func (f Finality) LacksCertificates(ctx context.Context) (lacks bool, err error) {
+	err = f.store.WithSnapshot(func(s Snapshot) (err error) {
+		lacks, err = s.view.lacksCertificates(ctx)
+		return err
+	})
+	return lacks, err
+}
+
+func (v view) lacksCertificates(ctx context.Context) (bool, error) {
+	isKeeping, keepingErr := v.has(keepingKey)
+	gaps, err := v.gaps(math.MaxInt)
+	if err := cmp.Or(err, keepingErr); err != nil {
+		return false, err
+	}
+	if !isKeeping { // The store of an early release notes its gap only with the next decision.
+		kept, err := v.decisions(0, math.MaxInt)
+		if err == nil {
+			gaps, err = v.gapsBetween(ctx, slices.Insert(kept, 0, noDecision()))
+		}
+		return len(gaps) > 0, err
+	}
+	for _, g := range gaps {
+		ends, err := v.mergeGap(g, nil)
+		if err != nil {
+			return false, err
+		}
+		if needed, err := v.gapsBetween(ctx, ends); err != nil || len(needed) > 0 {
+			return len(needed) > 0, err
+		}
+	}
+	return false, nil
+}
+
 // FillGap verifies and keeps those of the certificates that are in a gap, and replaces the gap by
 // the parts of it that receipts still need. It reports whether the gap has changed. If a certificate
 // does not fit the final chain, the error matches chain.ErrInvalid and nothing changes.
@@ -66,6 +102,7 @@ func (f Finality) FillGap(ctx context.Context, g Gap, certificates []*chain.Cert
 	return err == nil, err
 }
 
+// keepWithGaps keeps the certificates of decisions, and notes the gaps that they leave.
 func (w *writer) keepWithGaps(list []chain.Handover, gaps []Gap) (err error) {
 	for i := range list {
 		err = cmp.Or(err, w.keep(&list[i]))

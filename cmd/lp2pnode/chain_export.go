@@ -57,7 +57,7 @@ func newChainExport(c *cli) *cobra.Command {
 	cmd.Flags().Uint64Var(&e.to, "to-height", 0, "End the export with the block at this `HEIGHT` instead of the tip.")
 	cmd.Flags().StringVar(&e.finality, "finality", "", "Write the finality certificates to this `PATH` instead of FILE.finality.")
 	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates needed for the blocks between --from-height and --to-height.")
-	c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+	c.withChain(cmd, node.ReadOnly, c.warnOfMissingCertificates(func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
 		e.toTip = !cmd.Flags().Changed("to-height")
 		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {
 			return usagef("--from-height: want a height of at most --to-height, got %d", e.from)
@@ -78,7 +78,7 @@ func newChainExport(c *cli) *cobra.Command {
 			}
 		}
 		return e.export(ctx, api, info, args[0])
-	})
+	}))
 	return cmd
 }
 

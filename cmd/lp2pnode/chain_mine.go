@@ -53,7 +53,7 @@ func (c *cli) mineBlock(ctx context.Context) (*chain.Block, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := status.CheckComplete(); err != nil {
+	if err := status.CheckComplete(); err != nil && !status.FetchingCertificates {
 		return nil, err
 	}
 	settings := c.options.node

@@ -15,6 +15,10 @@ const (
 	MemberRemains = "member_remains"
 )
 
+// FetchingCertificates is the code of the one failed check that concerns no writer: the node is not ready only because it
+// still fetches the certificates of old blocks.
+const FetchingCertificates = "fetching_certificates"
+
 // The sentences of PublicAPI.
 const (
 	PublicAPIDetail = "the network admits only members, but everybody who reaches this node's API can read the whole ledger"

@@ -51,7 +51,8 @@ const DOUBTS = {
 };
 
 /** These checks can fail while the node records. */
-const HARMLESS = ["tls_expired", "tls_not_yet_valid", "store_damaged", "not_voting", "signer_failing", "no_peers"];
+const HARMLESS = ["tls_expired", "tls_not_yet_valid", "store_damaged", "not_voting", "signer_failing", "no_peers",
+  "fetching_certificates"];
 
 /** @param {Record<string, string>} table @param {Set<string | undefined>} codes */
 function firstOf(table, codes) {
@@ -168,8 +169,10 @@ export function impactOf(st, validators) {
 
   const { absent } = absenceOf(all, codes, false);
   if (absent.length > 0) return { recording: "works", words: `Recording works, although ${describeAbsent(absent)}.` };
+  const isFetching = codes.delete("fetching_certificates"); // that ends by itself
   const needsOperator = codes.size > 0 || st.duplicate || st.time_warning || all.some(({ state }) => state === "equivocated");
   if (needsOperator) return { recording: "works", words: "Recording works, but this node needs its operator’s attention." };
+  if (isFetching) return { recording: "works", words: "Recording works, and this node is still fetching the certificates of older records." };
   const mayEnd = st.votes?.some((vote) => vote.kind === "end");
   return { recording: "works", words: mayEnd ? "Recording works, but a governance vote to end this ledger is open." : "" };
 }

@@ -34,6 +34,7 @@ const DAY_MS = 86_400_000;
  * @param {Status} st
  */
 function activity(st) {
+  if (st.fetching_certificates) return "It is fetching the certificates that date its receipts.";
   if (st.sync_waiting) return `It waits for blocks: ${st.sync_waiting}.`;
   if (!st.synced && st.sync_target) return `It is catching up with block ${count(st.sync_target)}.`;
   if (st.mining_paused && !st.resting) return `It makes no block now: ${st.mining_paused}.`;

@@ -24,6 +24,7 @@ import { fact, glyph } from "./ui.js";
  * @param {Status} status @param {number} rate
  */
 export function activity(status, rate) {
+  if (status.fetching_certificates) return "Fetching the certificates that date the receipts.";
   if (!status.synced) {
     if (status.sync_waiting) return `Waiting for a longer chain: ${status.sync_waiting}.`;
     const left = Math.max(0, (status.sync_target || 0) - status.height);

@@ -74,6 +74,8 @@ test("recording is not called paused while a quorum may be at work", () => {
     [status(["no_peers"], ["no_quorum"], "no_peers"), validators({ ...OWN, power: 9 }, UNSEEN), attention],
     [status(["not_voting"]), { ...ALL_UP, silent: "a text" }, "Recording works, although north is not voting."],
     [status([], ["unknown_recovery"]), ALL_UP, attention],
+    [status(["fetching_certificates"]), ALL_UP, "Recording works, and this node is still fetching the certificates of older records."],
+    [status(["fetching_certificates", "tls_expired"]), ALL_UP, attention],
     [status([], ["validator_missing"]), validators({}, {}, OFF, OFF), // a node that is no validator need not reach them
       "Records may be delayed, because this node does not hear from south and west."],
     [status([], ["no_quorum"]), ALL_UP, "Records may be delayed, because too few validators answer this node."],

@@ -151,6 +151,7 @@ test("the activity of the node is a sentence", () => {
   assert.match(activity({ ...st, miner: "x", mining_paused: "waiting for a peer" }, 0), /Mining is paused: waiting for a peer/);
   assert.equal(activity({ ...st, miner: "x", mining_paused: "in any words", resting: true }, 0), "Synced. Waiting for transactions.");
   assert.match(activity({ ...st, synced: false, sync_target: 110 }, 10), /100 blocks behind.*about 10 s to go/);
+  assert.match(activity({ ...st, synced: false, sync_waiting: "any words", fetching_certificates: true }, 0), /Fetching the certificates/);
   assert.match(activity({ ...st, synced: false, sync_target: 5 }, 0), /Asking the peers/);
   assert.match(activity({ ...st, synced: false, sync_target: 110, sync_waiting: "peer 12D3 did not answer" }, 0), /Waiting.*peer 12D3 did not answer/);
 });

@@ -22,7 +22,7 @@ func CheckChain(ctx context.Context, node *client.Client) (*client.Status, error
 	if err == nil && status.Final == nil {
 		return nil, stopf("chain %s has no validators, so no block is final, and after one reorg the witnesses would refuse the log for ever: name a node of a chain with validators", status.ChainID)
 	}
-	if err == nil {
+	if err == nil && !status.FetchingCertificates { // A checkpoint needs only the blocks.
 		err = status.CheckComplete()
 	}
 	return status, err

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 const (
@@ -62,7 +64,7 @@ func (s *Server) health(ctx context.Context) client.Health {
 	if client.CodeOf(errWriter) == client.CodeRecovery {
 		nodeFix = "the node has other recoveries than serve: restart serve with the agreed ones in --recovery, or with another node"
 	}
-	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), nodeFix)
+	check("node", errNode == nil && takesRecords(node) && (errWriter == nil || mayNotWrite), nodeFix)
 	health.Checks[0].Detail = describeFailover(s.cfg.Node.Failover())
 	if client.CodeOf(errWriter) == client.CodeLedgerEnded {
 		check("writer", false, "the ledger has ended: restart serve with a node of the next ledger")
@@ -79,6 +81,12 @@ func (s *Server) health(ctx context.Context) client.Health {
 	}
 	s.ready.health, s.ready.checked = health, time.Now()
 	return health
+}
+
+// takesRecords reports whether a node is ready, apart from certificates that only old receipts need.
+func takesRecords(node *client.Health) bool {
+	failed := slices.DeleteFunc(slices.Clone(node.Checks), func(c client.Check) bool { return c.OK })
+	return node.OK || len(failed) == 1 && failed[0].Code == problems.FetchingCertificates
 }
 
 // describeFailover says which of several nodes is in use. It returns "" if there is only one.

@@ -24,10 +24,6 @@ const (
 	// maxGapPause is the longest time until the same peers are asked again. Perhaps no node has
 	// the certificates.
 	maxGapPause = time.Hour
-	// firstSearch is how long the node asks its peers in vain before it counts as complete with its gaps.
-	firstSearch = 30 * time.Second
-	// smallGap is how many decisions a node may miss while it follows a busy chain, and still count as complete.
-	smallGap = 8
 )
 
 // answerRange returns the first kept certificates of a range, without handovers.
@@ -62,30 +58,10 @@ func (s *gapSearch) nextPeer(peers []peer.ID, validators chain.Validators) (next
 	return next
 }
 
-// AcceptGaps ends the first search for the present gaps. The node still asks for their certificates.
-func (f *Finalizer) AcceptGaps() { f.searched.Store(f.ledger.Final().Seq) }
-
-// IsSearching reports whether the store lacks certificates that its peers may well have. It does not block.
-func (f *Finalizer) IsSearching() bool { return len(f.openGaps()) > 0 }
-
-// openGaps returns the gaps whose first search has not ended, the newest first.
-func (f *Finalizer) openGaps() []store.Gap {
-	gaps, _ := f.cfg.Store.Gaps(maxGaps) // fillGap reports the error
-	return slices.DeleteFunc(gaps, func(g store.Gap) bool { return g.Before <= f.searched.Load() || g.Before-g.After <= smallGap })
-}
-
 // fillGaps fills the gaps of the store until ctx ends. It makes one fruitless request a second at most.
 func (f *Finalizer) fillGaps(ctx context.Context) error {
 	searches := map[store.Gap]*gapSearch{}
-	var open []store.Gap
-	var since time.Time // when open last changed, or no peer could be asked
 	for ctx.Err() == nil {
-		if now := f.openGaps(); len(now) == 0 || !slices.Equal(now, open) || len(f.net.Nodes()) == 0 || f.trust.pending.Load() {
-			open, since = now, time.Now()
-		} else if time.Since(since) > firstSearch {
-			f.log.Warn("no peer has sent some certificates, so receipts may get later dates", "gaps", len(open))
-			f.searched.Store(open[0].Before)
-		}
 		decided := f.ledger.Changed()
 		changed, err := f.fillGap(ctx, searches)
 		pause := askEvery
@@ -138,6 +114,8 @@ func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSear
 }
 
 func (f *Finalizer) fetchCertificates(ctx context.Context, id peer.ID, g store.Gap) (changed bool, err error) {
+	f.setAsking(true)
+	defer f.setAsking(false)
 	certificates, err := f.net.AskCertificates(ctx, id, finality.RangeRequest(g))
 	if err != nil {
 		f.log.Debug("cannot fetch certificates", "peer", id, "error", err)

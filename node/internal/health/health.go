@@ -118,8 +118,6 @@ func checkSync(f *Facts) Check {
 	switch s := f.Sync; {
 	case f.holds(condition.RulePanicked): // The node keeps trying to catch up, but waiting would not help.
 		return f.reported(condition.RulePanicked)
-	case !f.holds(condition.CatchingUp) && f.holds(condition.LacksCertificates):
-		return f.reported(condition.LacksCertificates)
 	case !f.holds(condition.CatchingUp):
 		return passed("sync", "no peer has shown more work")
 	case f.holds(condition.SlowLink):
