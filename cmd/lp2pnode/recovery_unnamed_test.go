@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -126,7 +127,7 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		h.nodes[1].openAPI()
 		for _, lacking := range []string{honest + named, lone + named + " --recovery " + strings.Repeat("1", 64)} {
 			d.want(current+lacking, exitUsage, "^NOT PROVED YET: [^\n]*the node has other recoveries")
-			d.want(offline+lacking, exitSuccess, "^VALID: [^\n]*but the node has other recoveries\n")
+			d.want(offline+lacking, exitUsage, "^NOT PROVED YET: [^\n]*the node has other recoveries")
 			d.want(series+lacking, exitUsage, "node_silent: the node has other recoveries")
 			if found, _ := r.ask(series + lacking); !regexp.MustCompile(`The node was not checked: .*recovery.* [0-9a-f]{64}`).MatchString(found.Basis) {
 				t.Errorf("%s: want the hash in the basis of the audit, got %s", lacking, found.Basis)
@@ -234,6 +235,11 @@ func (r recoveryReader) checkRestore(h *histories) {
 	lone := h.nodes[0]
 	_, err := lone.Backup(r.t.Context(), "/backup", nil)
 	h.check(err)
+	restored, err := node.Restore(r.t.Context(), lone.cfg.FS, "/backup", "/restored", nil)
+	h.check(err)
+	if !slices.Equal(restored.Recoveries, []chain.Hash{r.hash}) {
+		r.t.Errorf("want the recovery in the result of node.Restore, got %+v", restored)
+	}
 	_, err = vfs.Clone(lone.cfg.FS, vfs.Default, "/backup", filepath.Join(r.dir, "backup"))
 	h.check(err)
 	r.want("restore @backup --data-dir @archive", exitSuccess, "^[^\n]*verified; "+unnamedRecovery+"\n[^\n]*"+r.hash.String())

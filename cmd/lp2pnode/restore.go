@@ -15,7 +15,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
-	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -66,7 +65,6 @@ data directory.`,
 		aside := trial.NextAside(vfs.Default, dir)
 		had := datadir.SnapshotFiles(dir)
 		formerName := savedName(dir).text
-		ctx, refused := guard.Only(ctx)
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
 		if err == nil {
@@ -80,9 +78,8 @@ data directory.`,
 		}
 		needsBootstrap := !knowsAddresses(dir) && ending.ReadMarker(dir) == nil
 		result := fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": b.Quick, "needs_bootstrap": needsBootstrap}
-		adopted := refused.Unnamed()
-		if adopted != nil {
-			result["recoveries"] = adopted
+		if b.Recoveries != nil {
+			result["recoveries"] = b.Recoveries
 		}
 		added := datadir.AddedKeys(had, dir)
 		if len(added) > 0 {
@@ -93,7 +90,7 @@ data directory.`,
 			c.warnOfLeftOut(leftOut, args[0], dir)
 		}
 		c.emit(result)
-		unnamed := c.settings.unnamedRecoveries(adopted)
+		unnamed := c.settings.unnamedRecoveries(b.Recoveries)
 		c.out.printf("%s has chain %s up to block %d, %s: %s%s%s\n", dir, b.ChainID, b.Height, b.Tip, done, checkedText(b.Quick), recoveries.Suffix(unnamed))
 		if unnamed != nil {
 			c.out.printf("%s\n", recoveries.Advice(unnamed))

@@ -11,25 +11,29 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
-// Guard has the named recoveries of a task, and collects the others that its calls meet. It is safe for concurrent use.
+// Guard collects the unnamed recoveries that the calls of a task meet. It is safe for concurrent use.
 type Guard struct {
-	named      []chain.Hash
-	acceptsAll bool
-
 	mu      sync.Mutex
 	unnamed []chain.Hash // guarded by mu
 }
 
-type guardKey struct{}
+// scope is what a context says about recoveries.
+type scope struct {
+	named []chain.Hash
+	guard *Guard // nil if every recovery counts
+}
+
+type scopeKey struct{}
 
 // Only returns a context in which a client refuses the answers of a node with other recoveries than these and its own
-// trusted ones. A part of a guarded task keeps the context, and gets a nil Guard, so that the task reports each refusal once.
+// trusted ones. For a part of a guarded task, the recoveries that the task has named count as well. Such a part gets a nil
+// Guard, so that only the task reports a refusal.
 func Only(ctx context.Context, named ...chain.Hash) (context.Context, *Guard) {
-	if guardOf(ctx) != nil {
-		return ctx, nil
+	if task, isPart := ctx.Value(scopeKey{}).(scope); isPart {
+		return context.WithValue(ctx, scopeKey{}, scope{slices.Concat(task.named, named), task.guard}), nil
 	}
-	g := &Guard{named: named}
-	return context.WithValue(ctx, guardKey{}, g), g
+	g := new(Guard)
+	return context.WithValue(ctx, scopeKey{}, scope{named, g}), g
 }
 
 // OnlyTrusted is Only for a writer, which names no recoveries beside those that its client trusts.
@@ -40,21 +44,17 @@ func OnlyTrusted(ctx context.Context) context.Context {
 
 // AcceptAll returns a context in which Only has no effect.
 func AcceptAll(ctx context.Context) context.Context {
-	return context.WithValue(ctx, guardKey{}, &Guard{acceptsAll: true})
-}
-
-func guardOf(ctx context.Context) *Guard {
-	g, _ := ctx.Value(guardKey{}).(*Guard)
-	return g
+	return context.WithValue(ctx, scopeKey{}, scope{})
 }
 
 // Refused returns those of some recoveries that do not count in a context, and tells its Guard of them.
 func Refused(ctx context.Context, hashes []chain.Hash) []chain.Hash {
-	g := guardOf(ctx)
-	if g == nil || g.acceptsAll {
+	s, _ := ctx.Value(scopeKey{}).(scope)
+	g := s.guard
+	if g == nil {
 		return nil
 	}
-	refused := recoveries.Unnamed(hashes, g.named)
+	refused := recoveries.Unnamed(hashes, s.named)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.unnamed = append(g.unnamed, recoveries.Unnamed(refused, g.unnamed)...)

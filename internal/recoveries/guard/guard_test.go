@@ -11,7 +11,7 @@ import (
 func TestGuardRefusesAndCollectsTheUnnamedRecoveries(t *testing.T) {
 	all := []chain.Hash{{1}, {2}, {3}}
 	task, outer := guard.Only(t.Context(), all[1])
-	part, inner := guard.Only(task, all...)
+	part, inner := guard.Only(task)
 	want := []chain.Hash{{1}, {3}}
 	for range 2 {
 		if got := guard.Refused(part, all); !slices.Equal(got, want) {
@@ -20,6 +20,18 @@ func TestGuardRefusesAndCollectsTheUnnamedRecoveries(t *testing.T) {
 	}
 	if !slices.Equal(outer.Unnamed(), want) || inner.Unnamed() != nil {
 		t.Errorf("want only the task to report %v, got %v and %v", want, outer.Unnamed(), inner.Unnamed())
+	}
+}
+
+func TestPartOfATaskAddsItsRecoveriesOnlyForItself(t *testing.T) {
+	all := []chain.Hash{{1}, {2}, {3}}
+	task, _ := guard.Only(t.Context(), all[0])
+	part, _ := guard.Only(task, all[1])
+	if got := guard.Refused(part, all); !slices.Equal(got, all[2:]) {
+		t.Errorf("want the part to refuse %v, got %v", all[2:], got)
+	}
+	if got := guard.Refused(task, all); !slices.Equal(got, all[1:]) {
+		t.Errorf("want the task to refuse %v, got %v", all[1:], got)
 	}
 }
 
