@@ -32,12 +32,12 @@ func (c *Client) TrustRecoveries(hashes ...chain.Hash) {
 	c.trusted = new(slices.Clone(hashes))
 }
 
-// TrustedRecoveries returns the hashes of [Client.TrustRecoveries].
+// TrustedRecoveries returns the hashes of [Client.TrustRecoveries]. The result is nil only if that was never called.
 func (c *Client) TrustedRecoveries() []chain.Hash {
 	if c == nil || c.trusted == nil {
 		return nil
 	}
-	return slices.Clone(*c.trusted)
+	return append([]chain.Hash{}, *c.trusted...)
 }
 
 // otherRecoveriesError is the refusal of a node that does not have exactly the named recoveries.

@@ -31,7 +31,7 @@ On a chain with organisations, the command also shows which organisation the key
 	})
 	history := cmd.Flags().Bool("history", false, "List the account's payments and rewards.")
 	limit := cmd.Flags().Int("limit", defaultHistoryRows, "With --history, list at most `N` entries.")
-	return c.withAnyHistoryAndKeys(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withNodeAndKeys(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		if cmd.Flags().Changed("limit") && !*history {
 			return usagef("--limit needs --history")
 		}

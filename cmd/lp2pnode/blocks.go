@@ -22,7 +22,7 @@ func newBlocks(c *cli) *cobra.Command {
 	}
 	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start the list at this `HEIGHT`. By default, the list ends with the newest block.")
 	cmd.Flags().Uint64Var(&limit, "limit", 20, "List at most `N` blocks.")
-	c.withAnyHistory(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+	c.withNode(onlyReads(c.withWide(cmd)), func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := node.Status(ctx)
 		if err != nil {
 			return err
@@ -112,13 +112,13 @@ func printHeaders(out *printer, headers []*chain.Header, miners peernames.Names,
 }
 
 func newBlock(c *cli) *cobra.Command {
-	return c.withAnyHistory(c.withWide(&cobra.Command{
+	return c.withNode(onlyReads(c.withWide(&cobra.Command{
 		Use:   "block BLOCK",
 		Short: "Show one block, given its height, its hash or the word latest.",
 		Long: `Show one block, given its height, its hash or the word latest. The hash may be abbreviated as in
 the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 		Example: "  lp2pnode block latest\n  lp2pnode block 7 --json",
-	}), func(ctx context.Context, node *client.Client, args []string) error {
+	})), func(ctx context.Context, node *client.Client, args []string) error {
 		ctx = waitWhileBehind(ctx)
 		ref, err := c.blockRef(ctx, node, args[0])
 		if err != nil {

@@ -27,7 +27,7 @@ because the block ends up on a side branch if another miner extends the chain fi
 		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain mine --text 'Hello, world' > block.json",
 	}
 	text := cmd.Flags().String("text", "", fmt.Sprintf("Put this `TEXT`, of up to %d bytes, into the block.", chain.MaxNoteBytes))
-	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
+	return c.withSettings(withOneAddress(c.withAPI(onlyReads(cmd))), func(ctx context.Context, _ []string) error {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}

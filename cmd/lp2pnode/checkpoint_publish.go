@@ -111,7 +111,9 @@ func (p *publishCommand) run(ctx context.Context, cmd *cobra.Command, node *clie
 		}
 		defer stop()
 	}
-	if _, err := publisher.CheckChain(ctx, node); err != nil && (p.once || errors.As(err, new(publisher.StopError))) {
+	_, err = publisher.CheckChain(ctx, node)
+	hasUnnamedRecovery := client.CodeOf(err) == client.CodeRecovery && !client.MayPass(err)
+	if err != nil && (p.once || hasUnnamedRecovery || errors.As(err, new(publisher.StopError))) {
 		return err // before there is a key or a directory
 	}
 	log, err := publisher.Open(ctx, cfg)

@@ -145,22 +145,10 @@ func (c *cli) withDataDir(cmd *cobra.Command, run action, more ...string) *cobra
 	}, append(more, "data-dir")...)
 }
 
-// withNode makes a command ask a running node, which must have exactly the recoveries that the user has named.
+// withNode makes a command ask a running node.
 func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return c.withSettings(c.withAPI(addRecoveryFlag(cmd)), func(ctx context.Context, args []string) error {
-		node, err := c.client(ctx, cmd)
-		if err != nil {
-			return err
-		}
-		return run(ctx, node, args)
-	}, "data-dir")
-}
-
-// withAnyHistory is withNode for commands that only show or copy what a node has, whichever recoveries it has adopted.
-// A command that signs or judges what it reads must not use it.
-func (c *cli) withAnyHistory(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
-		node, err := c.options.clientOfAnyHistory(ctx)
+		node, err := c.options.client(ctx)
 		if err != nil {
 			return err
 		}
@@ -168,9 +156,9 @@ func (c *cli) withAnyHistory(cmd *cobra.Command, run nodeAction) *cobra.Command 
 	}, "data-dir")
 }
 
-// withOneNode is withAnyHistory for commands that are about one particular node.
+// withOneNode is withNode for commands that are about one particular node.
 func (c *cli) withOneNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return withOneAddress(c.withAnyHistory(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return withOneAddress(c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if err := requireOneNode(node); err != nil {
 			return err
 		}
@@ -178,9 +166,9 @@ func (c *cli) withOneNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	}))
 }
 
-// withAnyHistoryAndKeys is withAnyHistory for commands that refer to the user's keys.
-func (c *cli) withAnyHistoryAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return withPurpose(c.withAnyHistory(cmd, run), toSign)
+// withNodeAndKeys is withNode for commands that refer to the user's keys.
+func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return withPurpose(c.withNode(cmd, run), toSign)
 }
 
 // withAdmin is withOneNode for commands that need the node's token.
@@ -242,10 +230,15 @@ func authorize(ctx context.Context, api *client.Client) (*client.Status, error) 
 func useTokenOf(dir string, api *client.Client) {
 	secret, nodeURL := token.Local(dir, api.URL())
 	if secret != "" && nodeURL != api.URL() {
-		sender, warn := api.HTTP, api.OnWarning(nil)
+		sender := api.HTTP
+		warn := api.OnWarning(nil)
+		trusted := api.TrustedRecoveries()
 		*api = *client.New(nodeURL).UseLocalToken(dir)
 		api.HTTP = sender
 		api.OnWarning(warn)
+		if trusted != nil {
+			api.TrustRecoveries(trusted...)
+		}
 	}
 	api.Token = secret
 }

@@ -6,17 +6,27 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
 // ownPrefix matches envPrefix, and the slips in it that still show for which program a variable is meant.
 var ownPrefix = regexp.MustCompile(`(?i)^LP2P(NODE)?[_-]*`)
 
-// refuseMisspeltVariables returns an error for each variable that is a near miss of a setting. A node that ignored one
-// could be open although its operator has closed it. Other unknown variables may belong to other programs, or to a
-// later release.
+// mustRefuseMisspeltVariables reports whether a command is stopped before it runs. That is so for each one that takes a
+// node or a data directory from the settings. The exceptions are config and doctor, which report the variables, and the start
+// of a node, which refuses them once it has ruled out --version.
+func mustRefuseMisspeltVariables(cmd *cobra.Command) bool {
+	readsSettings := cmd.Flags().Lookup("api") != nil || cmd.Flags().Lookup("data-dir") != nil
+	return readsSettings && purposeOf(cmd) != toStart && purposeOf(cmd) != toDiagnose
+}
+
+// refuseMisspeltVariables returns an error for each variable that is a near miss of one of the program's. A node that
+// ignored one could be open although its operator has closed it, and a command could send a private record to another
+// ledger. Other unknown variables may belong to other programs, or to a later release.
 func (s *settings) refuseMisspeltVariables() error {
-	names := slices.Concat(slices.Sorted(maps.Keys(s.flags)), slices.Sorted(maps.Values(settingAliases)), []string{"config"})
+	names := slices.Concat(slices.Sorted(maps.Keys(s.flags)), slices.Sorted(maps.Values(settingAliases)), otherVariables)
 	unknown := s.unknownVariables()
 	var wrong problems
 	for _, entry := range s.env {
@@ -26,8 +36,11 @@ func (s *settings) refuseMisspeltVariables() error {
 		if prefix == "" || isKnown || otherPrograms.MatchString(envPrefix+given[len(prefix):]) {
 			continue
 		}
-		if name := settingNamed(nearestName(given[len(prefix):], names)); name != "" {
+		switch name := settingNamed(nearestName(given[len(prefix):], names)); {
+		case s.flags[name] != nil || name == "config":
 			wrong = append(wrong, usagef("the variable %s is not a setting: for --%s, rename it to %s, or else unset it", given, name, variable(name)))
+		case name != "":
+			wrong = append(wrong, usagef("the variable %s is not a setting: rename it to %s, or else unset it", given, variable(name)))
 		}
 	}
 	if len(wrong) > 0 {
@@ -36,13 +49,13 @@ func (s *settings) refuseMisspeltVariables() error {
 	return nil
 }
 
-// checkVariables returns what doctor has to say about the variables that would stop a node.
+// checkVariables returns what doctor has to say about the variables that would stop a node or a command.
 func (s *settings) checkVariables() []doctor.Result {
 	err := s.refuseMisspeltVariables()
 	if err == nil {
 		return nil
 	}
-	return []doctor.Result{{Check: "settings", Found: "a node does not start in this environment", Fix: oneLine(err)}}
+	return []doctor.Result{{Check: "settings", Found: "a misspelt variable stops nodes and commands", Fix: oneLine(err)}}
 }
 
 // shortName is the length up to which a name may have only one slip. Two would turn it into another word, as HOME into NAME.

@@ -12,6 +12,7 @@ func TestNearMissOfASettingIsRefused(t *testing.T) {
 		"LP2P_MEMBERS-ONLY": "LP2P_MEMBERS_ONLY", "lp2p_members_only": "LP2P_MEMBERS_ONLY", "LP2PNODE_MEMBERS_ONLY": "LP2P_MEMBERS_ONLY",
 		"LP2P_BOTSTAP": "LP2P_BOOTSTRAP", "LP2P_MNDS": "LP2P_MDNS", "LP2P_HOST": "LP2P_HOSTS", "LP2P_CONFG": "LP2P_CONFIG",
 		"LP2P_API_CERTS": "LP2P_TLS_CERT", "LP2P_TLS_CRT": "LP2P_TLS_CERT", "LP2P_API_AUHT": "LP2P_API_AUTH",
+		"LP2P_RECOVER": "LP2P_RECOVERY", "LP2PNODE_TOKEN": "LP2P_TOKEN", "LP2P_PASS_PHRASE": "LP2P_PASSPHRASE",
 	} {
 		err := newSettings(environment{given + "=x"}).refuseMisspeltVariables()
 		if err == nil || !strings.Contains(err.Error(), "rename it to "+want+",") {
@@ -33,7 +34,8 @@ func TestDoctorNamesTheVariableThatStopsANode(t *testing.T) {
 func TestOtherVariablesStopNoNode(t *testing.T) {
 	names := strings.Fields(`LP2P_API_CERT LP2P_API_KEY LP2P_API_HOSTS LP2P_CONFIG LP2P_TOKEN LP2P_PASSPHRASE LP2P_RECOVERY
 		LP2P_PORT LP2P_SERVICE_HOST LP2P_SERVICE_PORT_API LP2P_PORT_9471_TCP_ADDR LP2P_API_PORT LP2P_API_SERVICE_HOST LP2PNODE_API_PORT
-		LP2P_HOME LP2P_VERSION LP2P_BOTSTP LP2P_ LP2PNODE_RELOAD_FILE MEMBER_ONLY`)
+		LP2P_HOME LP2P_VERSION LP2P_BOTSTP LP2P_ LP2PNODE_RELOAD_FILE MEMBER_ONLY
+		LP2PNODE_INVITATION LP2P_TOKEN_FILE LP2P_IMAGE LP2P_DOCKERFILE LP2P_P2P_PORT LP2P_MINER_API_PORT LP2P_MINER_P2P_PORT LP2P_SCREENS LP2P_LARGE`)
 	for name := range newSettings(nil).flags {
 		names = append(names, variable(name))
 	}
@@ -53,5 +55,12 @@ func TestMisspeltVariableStopsEachStartBeforeItWrites(t *testing.T) {
 		if written, _ := os.ReadDir(dir); code != exitUsage || !strings.Contains(stderr, "for --members-only") || len(written) > 0 {
 			t.Errorf("%q: got status %d, the files %v and %s", line, code, written, stderr)
 		}
+	}
+}
+
+func TestConfigShowsTheSettingsBesideAMisspeltVariable(t *testing.T) {
+	code, stdout, stderr := execute(t, []string{"XDG_DATA_HOME=" + t.TempDir(), "LP2P_DATADIR=ledger"}, "config")
+	if code != exitUsage || !strings.Contains(stdout, "data-dir") || !strings.Contains(stderr, "rename it to LP2P_DATA_DIR") {
+		t.Errorf("got status %d and %s%s", code, stdout, stderr)
 	}
 }

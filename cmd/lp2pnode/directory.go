@@ -52,7 +52,7 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 
 // withChainAccess is withChain for a command whose flags decide how it opens a data directory.
 func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run chainAction) *cobra.Command {
-	c.settings.addFlags(withPurpose(withOneAddress(c.withAPI(cmd)), toRead).Flags(), "genesis")
+	c.settings.addFlags(withPurpose(withOneAddress(c.withAPI(onlyReads(cmd))), toRead).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Use this data directory. By default, the command asks the running node."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, errOptions := c.settings.chainOptions()

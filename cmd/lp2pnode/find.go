@@ -155,7 +155,7 @@ func (l *lookup) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
 	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints when there are more records.")
 	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
-	return l.withWide(l.withAPI(cmd))
+	return l.withWide(l.withAPI(onlyReads(cmd)))
 }
 
 func (l *lookup) parseFlags(ctx context.Context, cmd *cobra.Command) error {
@@ -167,7 +167,7 @@ func (l *lookup) parseFlags(ctx context.Context, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("from") && input.Token(l.from) == "" {
 		return errors.New("--from is empty: pass the address that signed the records, or its organisation")
 	}
-	if l.node, err = l.options.clientOfAnyHistory(ctx); err != nil || l.from == "" {
+	if l.node, err = l.options.client(ctx); err != nil || l.from == "" {
 		return err
 	}
 	if err := l.parseFrom(ctx, input.Token(l.from)); err != nil {

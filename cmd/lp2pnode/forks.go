@@ -40,7 +40,7 @@ has become of them, and names those that are lost.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
 	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
-	return c.withAnyHistory(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+	return c.withNode(onlyReads(c.withWide(cmd)), func(ctx context.Context, node *client.Client, _ []string) error {
 		blocks, err := node.Forks(ctx, depth)
 		if err != nil {
 			return err

@@ -32,7 +32,7 @@ until it expires or is used up.`,
 	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "Let the invitation expire after this `DURATION`.")
 	cmd.Flags().IntVar(&uses, "uses", 1, "Allow this `NUMBER` of nodes to join.")
 	cmd.AddCommand(newInviteList(c), newInviteRevoke(c))
-	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+	return c.withOneNode(managesNode(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		if validFor < time.Second || validFor > invite.MaxTime || uses < 1 || uses > invite.MaxUses {
 			return usagef("want --for between 1s and %s and --uses between 1 and %d", invite.MaxTime, invite.MaxUses)
 		}
@@ -87,11 +87,11 @@ func printQRCode(out *printer, code *qr.Code) {
 }
 
 func newInviteList(c *cli) *cobra.Command {
-	return c.withAdmin(c.withWide(&cobra.Command{
+	return c.withAdmin(onlyReads(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "List the invitations of a running node, and who has joined.",
 		Example: "  lp2pnode invite list",
-	}), func(ctx context.Context, node *client.Client, _ []string) error {
+	})), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printInvitations)(node.Invitations(ctx))
 	})
 }
@@ -108,11 +108,11 @@ func printInvitations(out *printer, list []client.Invitation) {
 }
 
 func newInviteRevoke(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(managesNode(&cobra.Command{
 		Use:     "revoke INVITATION",
 		Short:   "Revoke an invitation by its ID from lp2pnode invite list. Nodes that have already joined are not affected.",
 		Example: "  lp2pnode invite revoke 12D3KooW…",
-	}, func(ctx context.Context, node *client.Client, args []string) error {
+	}), func(ctx context.Context, node *client.Client, args []string) error {
 		if revoked, err := node.RevokeInvitation(ctx, args[0]); err != nil {
 			return err
 		} else if !revoked {

@@ -126,11 +126,11 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 }
 
 func newOpen(c *cli) *cobra.Command {
-	return c.withOneNode(&cobra.Command{
+	return c.withOneNode(managesNode(&cobra.Command{
 		Use:     "open",
 		Short:   "Open the web UI of a running node in your browser.",
 		Example: "  lp2pnode open",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := authorize(ctx, node)
 		if err != nil {
 			return err

@@ -37,10 +37,14 @@ const purposeAnnotation = "purpose"
 
 // withPurpose tells locate what a command does. A later call replaces the purpose.
 func withPurpose(cmd *cobra.Command, p locate.Purpose) *cobra.Command {
+	return annotate(cmd, purposeAnnotation, string(p))
+}
+
+func annotate(cmd *cobra.Command, key, value string) *cobra.Command {
 	if cmd.Annotations == nil {
 		cmd.Annotations = map[string]string{}
 	}
-	cmd.Annotations[purposeAnnotation] = string(p)
+	cmd.Annotations[key] = value
 	return cmd
 }
 
@@ -161,7 +165,7 @@ func (l *location) hasNoNode() bool { return l.NoNode != "" && l.NoNode != locat
 
 // clientOfAnyHistory returns a client of the node that --api, LP2P_API or --config names, or else of the one that
 // locate has found. If only a data directory is named, it is the node that uses it, and not another one
-// of this machine. Its reads accept any recovery, so use cli.client unless that is harmless.
+// of this machine. Its reads accept any recovery, so commands use options.client instead.
 func (o *options) clientOfAnyHistory(ctx context.Context) (*client.Client, error) {
 	addr, dir := o.values["api"], o.node.DataDir
 	if addr.text == "off" {

@@ -29,7 +29,7 @@ func TestDirectoryOfAnotherUserMeansTheNodeThatNamesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.values["api"] = value{text: running.url, source: fromDefault}
-		_, err = o.clientOfAnyHistory(t.Context())
+		_, err = o.client(t.Context())
 		if isOwn && err != nil || !isOwn && (err == nil || !strings.Contains(err.Error(), "cannot read")) {
 			t.Errorf("the node uses the directory: %t, but got %v", isOwn, err)
 		}

@@ -281,7 +281,7 @@ func TestNamedDirectoryAcceptsOnlyItsOwnNode(t *testing.T) {
 			if !o.given("api") { // The other node has the default address.
 				o.values["api"] = value{text: other.url, source: fromDefault}
 			}
-			_, err = o.clientOfAnyHistory(t.Context())
+			_, err = o.client(t.Context())
 			if (err != nil) != row.isRefused {
 				t.Errorf("%s, with api-auth %q: got %v", name, auth, err)
 			}
@@ -317,7 +317,7 @@ func TestNamedDirectoryWaitsForItsStartingNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.values["api"] = value{text: cfg.APIURL, source: fromDefault}
-		own, err := o.clientOfAnyHistory(t.Context())
+		own, err := o.client(t.Context())
 		if err == nil {
 			_, err = own.Genesis(t.Context())
 		}

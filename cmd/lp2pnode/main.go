@@ -146,11 +146,12 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		if err := c.refuseRepeatedAPI(cmd); err != nil {
 			return err
 		}
-		if p := purposeOf(cmd); p == toJoin || p != toStart && p != toDiagnose && cmd.Flags().Lookup("api") != nil {
+		if mustRefuseMisspeltVariables(cmd) {
 			if err := c.settings.refuseMisspeltVariables(); err != nil {
 				return err
 			}
 		}
+		c.settings.command = cmd
 		c.locateCommand(cmd, args)
 		return nil
 	}
@@ -164,6 +165,7 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		return runNode(cmd.Context(), c)
 	}
 	addSections(c, root)
+	addRecoveryFlags(root)
 	checkArgs(root)
 	c.env.cleanValues(root)
 	addHelpCommands(root)

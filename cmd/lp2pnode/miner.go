@@ -41,7 +41,7 @@ the table does not prove that nobody has the majority.`,
 	})
 	cmd.Flags().Lookup("wide").Usage = "Print all miners with their full addresses, even on a terminal."
 	blocks := cmd.Flags().Uint64("blocks", 100, "Count the last `N` blocks.")
-	c.withOneNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+	c.withOneNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		if *blocks == 0 {
 			return usagef("--blocks: want at least 1, got 0")
 		}
@@ -114,7 +114,7 @@ func printShares(out *printer, shares minershares.Shares, names peernames.Names,
 }
 
 func newMinerPause(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(managesNode(&cobra.Command{
 		Use:   "pause",
 		Short: "Stop the mining of a running node, at most until its next start.",
 		Long: `Stop the mining of a running node, until lp2pnode miner resume or the node's next start.
@@ -122,7 +122,7 @@ func newMinerPause(c *cli) *cobra.Command {
 The node goes on validating and relaying blocks, and still serves outside miners. To stop mining for
 good, or on a chain with validators, start the node with --mine=false instead.`,
 		Example: "  lp2pnode miner pause",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		pause, err := node.PauseMiner(ctx)
 		if err != nil {
 			return err
@@ -136,11 +136,11 @@ good, or on a chain with validators, start the node with --mine=false instead.`,
 }
 
 func newMinerResume(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(managesNode(&cobra.Command{
 		Use:     "resume",
 		Short:   "Let a node mine again after lp2pnode miner pause.",
 		Example: "  lp2pnode miner resume",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		pause, err := node.ResumeMiner(ctx)
 		if err != nil {
 			return err

@@ -82,11 +82,11 @@ func countVotes(all *client.Organisations, v *client.Validators, b chain.Organis
 }
 
 func newOrganisationList(c *cli) *cobra.Command {
-	return c.withAnyHistory(c.withWide(&cobra.Command{
+	return c.withNode(onlyReads(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "Show the organisations, their administration keys, and open votes.",
 		Example: "  lp2pnode organisation list",
-	}), func(ctx context.Context, node *client.Client, _ []string) error {
+	})), func(ctx context.Context, node *client.Client, _ []string) error {
 		all, err := node.Organisations(ctx)
 		if err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 )
 
 func newPeersConnect(c *cli) *cobra.Command {
-	return c.withAdmin(c.withWide(&cobra.Command{
+	return c.withAdmin(managesNode(c.withWide(&cobra.Command{
 		Use:   "connect ADDRESS",
 		Short: "Make a running node dial a peer.",
 		Long: `Make a running node dial a peer, and wait for the handshake. As in --bootstrap, ADDRESS is a host
@@ -25,7 +25,7 @@ again. Bans and the member list still apply, and no setting changes. The exit st
 the addresses leads to no peer. If the peer is connected already, the node checks that it also
 answers at ADDRESS, unless that is an address through a relay.`,
 		Example: "  lp2pnode peers connect 192.168.1.5\n  lp2pnode peers connect /dns4/ledger.example.org/tcp/9470",
-	}), func(ctx context.Context, node *client.Client, args []string) error {
+	})), func(ctx context.Context, node *client.Client, args []string) error {
 		entries, err := bootstrap.ParseEntries(args)
 		if err != nil {
 			return usagef("ADDRESS %w", errors.Unwrap(err))

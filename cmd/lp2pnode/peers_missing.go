@@ -39,7 +39,7 @@ func printDroppedGossip(out *printer, peers []client.Peer) {
 }
 
 func newPeersForget(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(managesNode(&cobra.Command{
 		Use:   "forget PEER",
 		Short: "Forget a peer that has left for good, or all absent peers.",
 		Long: `Forget a peer that has left for good. PEER is its peer ID, or the word all for every remembered
@@ -49,7 +49,7 @@ A node that reaches none of its remembered peers considers itself cut off, and w
 results. A miner stops doing so once it has forgotten them all, so forget only peers that are gone.
 A forgotten peer can still connect again. Other validators and bootstrap peers are never forgotten.`,
 		Example: "  lp2pnode peers forget 12D3KooW…\n  lp2pnode peers forget all",
-	}, func(ctx context.Context, node *client.Client, args []string) error {
+	}), func(ctx context.Context, node *client.Client, args []string) error {
 		id := args[0]
 		if strings.EqualFold(id, "all") {
 			id = "all"

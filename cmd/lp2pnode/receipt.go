@@ -45,7 +45,8 @@ browser.`,
 	cmd.Flags().StringVar(&out, "out", "", "Write the receipt to this new `FILE` instead of standard output.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
 	proof.addFlag(cmd)
-	return c.withAnyHistory(group(cmd, newExtract(c), newErase(c), newTrim(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
+	cmd.AddCommand(newExtract(c), newErase(c), newTrim(c), onlyReads(newPack(c)))
+	return c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		ctx = waitWhileBehind(c.keepTrying(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {

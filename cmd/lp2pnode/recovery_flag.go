@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/locate"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
@@ -17,25 +18,70 @@ import (
 // the node may have made the recovery, and must not be the one who names it.
 var recoverySetting = setting{name: "recovery", field: field{kind: kindList}}
 
-// addRecoveryFlag adds the flag that namedRecoveries reads.
-func addRecoveryFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`, and refuse a node that lacks it. "+
-		"No other recovery counts. Repeat the flag for several, or pass none to override LP2P_RECOVERY and --config.")
-	return cmd
+// anyRecoveryAnnotation marks a command that works whichever recoveries its node has adopted. Its value says why that is
+// harmless. Every other command refuses a node unless that has exactly the recoveries which the user has named.
+const anyRecoveryAnnotation = "any recovery"
+
+// The reasons for anyRecoveryAnnotation.
+const (
+	becauseItOnlyReads   = "only reads"
+	becauseItManagesNode = "manages the node"
+)
+
+// onlyReads declares that a command only shows or copies what a node has. A command that judges what it reads, or puts
+// its signature under it, must not declare this.
+func onlyReads(cmd *cobra.Command) *cobra.Command {
+	return annotate(cmd, anyRecoveryAnnotation, becauseItOnlyReads)
 }
 
-// client returns the client of a command. It uses only the nodes that have exactly the named recoveries.
-func (c *cli) client(ctx context.Context, cmd *cobra.Command) (*client.Client, error) {
-	node, err := c.options.clientOfAnyHistory(ctx)
+// managesNode declares that a command changes only how a node runs and whom it admits, and nothing on the ledger. An
+// operator has to be able to revoke a token or lift a ban while the recoveries are still in dispute.
+func managesNode(cmd *cobra.Command) *cobra.Command {
+	return annotate(cmd, anyRecoveryAnnotation, becauseItManagesNode)
+}
+
+func acceptsAnyRecovery(cmd *cobra.Command) bool { return cmd.Annotations[anyRecoveryAnnotation] != "" }
+
+// addRecoveryFlags gives --recovery to each command of a tree that refuses unnamed recoveries.
+func addRecoveryFlags(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		addRecoveryFlags(sub)
+	}
+	if asksNode(cmd) && !acceptsAnyRecovery(cmd) && cmd.Flags().Lookup("recovery") == nil {
+		addRecoveryFlag(cmd)
+	}
+}
+
+// asksNode reports whether the --api of a command is the address of a node to ask, and not one at which to listen.
+func asksNode(cmd *cobra.Command) bool {
+	p := purposeOf(cmd)
+	return cmd.Flags().Lookup("api") != nil && !slices.Contains([]locate.Purpose{"", toStart, toJoin}, p)
+}
+
+// addRecoveryFlag adds the flag that namedRecoveries reads.
+func addRecoveryFlag(cmd *cobra.Command) {
+	cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`, and refuse a node that lacks it. "+
+		"No other recovery counts. Repeat the flag for several, or pass none to override LP2P_RECOVERY and --config.")
+}
+
+// client returns the client of the command that runs. Unless the command has declared otherwise, the client uses only
+// nodes that have exactly the named recoveries.
+func (o *options) client(ctx context.Context) (*client.Client, error) {
+	node, err := o.clientOfAnyHistory(ctx)
 	if err != nil {
 		return nil, err
 	}
-	hashes, err := c.settings.namedRecoveries(cmd)
-	if err != nil {
-		return nil, err
+	return node, o.limitRecoveries(node)
+}
+
+// limitRecoveries tells a client which recoveries count for the command that runs.
+func (s *settings) limitRecoveries(node *client.Client) error {
+	if acceptsAnyRecovery(s.command) {
+		return nil
 	}
+	hashes, err := s.namedRecoveries(s.command)
 	node.TrustRecoveries(hashes...)
-	return node, nil
+	return err
 }
 
 // namedRecoveries returns the hashes of --recovery, of its variable, or of the configuration file.

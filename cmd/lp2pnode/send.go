@@ -96,7 +96,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
-		if s.node, err = c.client(ctx, cmd); err != nil {
+		if s.node, err = c.options.client(ctx); err != nil {
 			return err
 		}
 		if s.wait || cmd.Flags().Changed("receipt") && !cmd.Flags().Changed("lines") { // lines do not wait for the node
@@ -108,7 +108,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 	cmd.Flags().StringVar(&s.fee, "fee", "", "Pay the block producer a fee of `AMOUNT` coins. The default is the lowest fee that the node accepts.")
 	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until the transaction is finalized or has 6 confirmations. Pass --wait=false to return without waiting for blocks.")
-	return s.keys.withPassphrase(addRecoveryFlag(cmd))
+	return s.keys.withPassphrase(cmd)
 }
 
 // send sends one transaction. With an error, it returns the transaction if that may still reach the chain.

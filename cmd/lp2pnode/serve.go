@@ -90,7 +90,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Accept at most `N` requests per second at /v1/items. Use 0 for no limit. If you pass only --rate, its value is used here too.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Accept files of up to `N` MiB for hashing.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Respond with status 503 if the receipt is not ready within this `TIME`.")
-	s.authority.add(addRecoveryFlag(cmd))
+	s.authority.add(cmd)
 	return s.sender.keys.withPassphrase(cmd)
 }
 
@@ -106,7 +106,7 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if flags := cmd.Flags(); flags.Changed("rate") && !flags.Changed("item-rate") {
 		s.itemRate = s.rate
 	}
-	if err := s.prepare(ctx, cmd, log.Logger); err != nil {
+	if err := s.prepare(ctx, log.Logger); err != nil {
 		return err
 	}
 	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {
@@ -164,11 +164,11 @@ func (s *serveCommand) check(cmd *cobra.Command) error {
 }
 
 // prepare reads the certificate and the token, and checks that there is a key.
-func (s *serveCommand) prepare(ctx context.Context, cmd *cobra.Command, log *slog.Logger) (err error) {
+func (s *serveCommand) prepare(ctx context.Context, log *slog.Logger) (err error) {
 	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil { // Without a key, a named directory has no node either.
 		return err
 	}
-	if s.sender.node, err = s.client(ctx, cmd); err != nil {
+	if s.sender.node, err = s.options.client(ctx); err != nil {
 		return err
 	}
 	logWarnings(s.sender.node, log)

@@ -63,6 +63,8 @@ type options struct {
 	warnings *nodeWarnings
 	location location
 	earlyAPI *apiAddress // that found or join has opened before the start of the node, or nil
+
+	limitRecoveries func(*client.Client) error // see settings.limitRecoveries
 }
 
 // given reports whether the user has given a setting in any way.

@@ -35,7 +35,7 @@ func newTokenAdd(c *cli) *cobra.Command {
 		Example: "  lp2pnode token add prometheus\n  lp2pnode token add anna --url https://ledger.example.org",
 	}
 	cmd.Flags().StringVar(&page, "url", "", "Base the link on this `URL`, at which the reader reaches the node. The default is the address that this command connects to.")
-	return c.withAdmin(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withAdmin(managesNode(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		at := node
 		if page != "" {
 			if u, err := url.Parse(page); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
@@ -67,11 +67,11 @@ func printNewReader(out *printer, r newReader) {
 }
 
 func newTokenList(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(onlyReads(&cobra.Command{
 		Use:     "list",
 		Short:   "List the names of the reading tokens.",
 		Example: "  lp2pnode token list",
-	}, func(ctx context.Context, node *client.Client, _ []string) error {
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printTokens)(node.Tokens(ctx))
 	})
 }
@@ -88,11 +88,11 @@ func printTokens(out *printer, list []client.TokenInfo) {
 }
 
 func newTokenRevoke(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	return c.withAdmin(managesNode(&cobra.Command{
 		Use:     "revoke NAME",
 		Short:   "Revoke a reading token immediately, even for open browser tabs and streams.",
 		Example: "  lp2pnode token revoke anna",
-	}, func(ctx context.Context, node *client.Client, args []string) error {
+	}), func(ctx context.Context, node *client.Client, args []string) error {
 		revoked, err := node.RevokeToken(ctx, args[0])
 		if err != nil {
 			return err

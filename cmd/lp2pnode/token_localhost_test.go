@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -58,6 +59,22 @@ func TestLocalhostDoesNotTakeTheTokenToAnotherServer(t *testing.T) {
 			if good, bad := atNode.Swap(0), atOther.Swap(0); good == 0 || bad > 0 {
 				t.Errorf("%s, node at %s: the node got the token %d times, and the other server %d times: %s", name, address, good, bad, out)
 			}
+		}
+	}
+}
+
+func TestClientThatFindsATokenKeepsItsRecoveries(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "api.token"), strings.Repeat("5e", 32))
+	write(t, filepath.Join(dir, "node.json"), `{"pid":1,"api":"http://127.0.0.1:1"}`)
+	for _, named := range [][]chain.Hash{nil, {}, {{1}}} { // nil accepts any, and the empty list none
+		api := client.New("localhost:1")
+		if named != nil {
+			api.TrustRecoveries(named...)
+		}
+		useTokenOf(dir, api)
+		if got := api.TrustedRecoveries(); api.URL() != "http://127.0.0.1:1" || !reflect.DeepEqual(got, named) {
+			t.Errorf("want the recoveries %#v, got %#v at %s", named, got, api.URL())
 		}
 	}
 }

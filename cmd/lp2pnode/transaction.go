@@ -37,7 +37,7 @@ what has become of it.`,
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
-	return c.withAnyHistory(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
@@ -198,7 +198,7 @@ func newPool(c *cli) *cobra.Command {
 		Example: "  lp2pnode pool --limit 5",
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")
-	return c.withAnyHistory(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+	return c.withNode(onlyReads(c.withWide(cmd)), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, func(out *printer, p *client.Pool) { printPool(out, p, hasOrganisations(ctx, node)) })(node.Pool(ctx, limit, 0))
 	})
 }

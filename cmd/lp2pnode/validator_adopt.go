@@ -46,6 +46,11 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 	check := cmd.Flags().Bool("check", false, "Only show which nodes are too old and which validators have signed.")
 	quorum := cmd.Flags().Bool("quorum", false, "Do without the remaining validators once those with more than two thirds of the voting power have passed this flag.")
 	withdraw := cmd.Flags().Bool("withdraw", false, "Take back your signature, if the transaction has not been sent yet.")
+	cmd.PreRun = func(*cobra.Command, []string) {
+		if *check {
+			onlyReads(cmd)
+		}
+	}
 	return c.withAdmin(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		version, err := input.Uint(args[0], 0, canonical.MaxInteger)
 		switch {

@@ -47,7 +47,7 @@ machine with --reopen and --out. Name each validator whose key is safe with --va
 	cmd.Flags().BoolVar(&reopen, "reopen", false, "Continue a ledger whose end was forged.")
 	cmd.Flags().StringVar(&out, "out", "", "Write the recovery to this new `FILE`.")
 	cmd.Flags().BoolVar(&check, "check", false, "Show the file's hash and content without changing anything.")
-	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
+	return c.withSettings(withOneAddress(c.withAPI(onlyReads(cmd))), func(ctx context.Context, args []string) error {
 		makes, gone := out != "", len(remaining) > 0
 		switch {
 		case makes == (len(args) > 0), makes != (gone || clock), gone && clock, makes && check:

@@ -30,7 +30,7 @@ connection is lost, it says so, reconnects and continues where it left off.`,
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
 	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start with the block at this `HEIGHT` instead of the next new block.")
-	c.withAnyHistory(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+	c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
 		if cmd.Flags().Changed("from-height") {

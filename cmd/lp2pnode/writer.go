@@ -289,11 +289,11 @@ func parseStolenSince(ctx context.Context, node *client.Client, text string) (ui
 
 func newWriterList(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
-	return c.withAnyHistoryAndKeys(c.withWide(&cobra.Command{
+	return c.withNodeAndKeys(onlyReads(c.withWide(&cobra.Command{
 		Use:     "list [NAME]",
 		Short:   "List the current and former keys of an organisation, or of all organisations if NAME is omitted.",
 		Example: "  lp2pnode writer list\n  lp2pnode writer list north --json",
-	}), func(ctx context.Context, node *client.Client, args []string) error {
+	})), func(ctx context.Context, node *client.Client, args []string) error {
 		all, err := node.Organisations(ctx)
 		if err != nil {
 			return err

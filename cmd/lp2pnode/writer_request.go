@@ -44,7 +44,7 @@ A request is valid on only one chain. With --genesis, the command does not need 
 		Example: "  lp2pnode writer request north --key sensor\n  lp2pnode writer request fifth --key admin --genesis union.json",
 	}
 	keyName := cmd.Flags().String("key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
-	c.withSettings(withPurpose(c.withAPI(k.withPassphrase(cmd)), toSign), func(ctx context.Context, args []string) error {
+	c.withSettings(withPurpose(c.withAPI(k.withPassphrase(onlyReads(cmd))), toSign), func(ctx context.Context, args []string) error {
 		name, err := input.Organisation(args[0])
 		if err != nil {
 			return usagef("NAME: %w", err)
@@ -86,7 +86,7 @@ func (c *cli) prepareRequest(ctx context.Context, name string, key chain.Address
 		rules, err := chain.NewRules(params)
 		return rules, advice, err
 	}
-	node, err := c.options.clientOfAnyHistory(ctx)
+	node, err := c.options.client(ctx)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; without a node, pass --genesis FILE", err)
 	}
