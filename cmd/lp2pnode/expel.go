@@ -154,6 +154,11 @@ func (e *expulsion) run(ctx context.Context, name string) error {
 	case !votes && e.self != owner && e.self != e.plan.Successor:
 		return fmt.Errorf("only validators and the owner of the network can expel, and %s is neither: run the command on one of their machines", e.self)
 	}
+	if e.hasToVoteOnValidator() {
+		if err := e.checkLaterOrder(ctx, e.self, chain.ProposeOrder(e.plan.Validator, 0)); err != nil {
+			return err
+		}
+	}
 	if e.plan.LeavesNoTolerance(e.group) {
 		fmt.Fprintln(e.keys.err, "warning: the remaining validators tolerate no failure: finality can stop while a single one is offline")
 	}
@@ -218,6 +223,13 @@ func (e *expulsion) voteOnOwner(ctx context.Context) error {
 	return nil
 }
 
+// hasToVoteOnValidator reports whether the plan removes a validator, and this node's vote on that is still missing.
+func (e *expulsion) hasToVoteOnValidator() bool {
+	v := e.group.Validators
+	vote := client.Proposal{Voter: e.self, Ballot: chain.Ballot{Validator: e.plan.Validator}}
+	return e.group.IsValidator(e.self) && ballot.IsValidator(v.AtTip(), vote.Validator) && !slices.Contains(v.Proposals, vote)
+}
+
 func (e *expulsion) voteOnValidator(ctx context.Context) error {
 	b := chain.Ballot{Validator: e.plan.Validator}
 	if b.Validator == "" || !e.group.IsValidator(e.self) {
@@ -227,7 +239,7 @@ func (e *expulsion) voteOnValidator(ctx context.Context) error {
 	if err := e.refresh(ctx); err != nil { // the others may have decided meanwhile
 		return err
 	}
-	if ballot.IsValidator(e.group.Validators.AtTip(), b.Validator) && !slices.Contains(e.group.Validators.Proposals, client.Proposal{Voter: e.self, Ballot: b}) {
+	if e.hasToVoteOnValidator() {
 		_, done, err := e.ensureOrder(ctx, chain.ProposeOrder(b.Validator, 0))
 		if err == nil && !done {
 			err = errors.New("no block has your vote on the validator yet: repeat the command")

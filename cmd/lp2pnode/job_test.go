@@ -84,8 +84,8 @@ func newStakeDesk(t *testing.T) (*desk, *client.Client, *client.Sender) {
 	return d, api, sender
 }
 
-func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
-	const quiet, lost = "^transaction", "^warning: this change would lose the quorum"
+func TestScriptCannotStopFinalityWithABond(t *testing.T) {
+	const quiet, lost = "^transaction", "^lp2pnode: nothing was sent, because this change would lose the quorum"
 	d, api, sender := newStakeDesk(t)
 	_, err := job.Order(t.Context(), api, sender, chain.Transaction{Amount: 100}, nil)
 	if jobCode(err) != job.CodeNoQuorum || d.node.Ledger().Pool().Len() > 0 {
@@ -93,13 +93,14 @@ func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
 	}
 	d.want("validator propose "+string(sender.Address()), exitFailure, "^lp2pnode: .*bonds decide.*validator bond --help")
 	d.want("validator bond 49 --key desk", exitSuccess, quiet)
-	d.want("validator bond 1 --key desk", exitSuccess, lost+".*power 101, .* only 100 online.*no connected node has it.*pending")
+	d.want("validator bond 1 --key desk", exitFailure, lost+".*power 101, .* only 100 online.*no connected node has it")
 	d.want("validator bond 100 --key node", exitSuccess, quiet)
-	d.want("validator unbond 100 --key node", exitSuccess, lost)
-	d.want("validator unbond 50 --key desk", exitSuccess, quiet)
+	d.want("validator unbond 102 --key node", exitFailure, lost)
+	d.want("validator unbond 100 --key node", exitSuccess, quiet)
+	d.want("validator unbond 49 --key desk", exitSuccess, quiet)
 	d.want("validator unbond 100 --key node", exitSuccess, "^warning: this takes back the last bond.*pending")
-	d.want("validator bond 1 --key desk", exitSuccess, lost+".*power 1, .* only 0 online")
-	d.want("send "+string(chain.SystemAddress)+" 1 --key desk", exitSuccess, lost)
+	d.want("validator bond 1 --key desk", exitFailure, lost+".*power 1, .* only 0 online")
+	d.want("send "+string(chain.SystemAddress)+" 1 --key desk", exitFailure, lost)
 }
 
 func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {
@@ -120,7 +121,9 @@ func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {
 func TestStakerIsWarnedBeforeSpendingTheFeeForAnUnbond(t *testing.T) {
 	d, _, _ := newStakeDesk(t)
 	d.node.Ledger().Pool().SetMinFee(10)
-	d.want("validator bond 990 --key desk", exitSuccess, "^warning: this leaves 0 coins.*fee of 10, so you cannot unbond")
+	d.want("validator bond 990 --key node", exitSuccess, "^warning: this leaves 0 coins.*fee of 10, so you cannot unbond")
+	d, _, _ = newStakeDesk(t)
+	d.node.Ledger().Pool().SetMinFee(10)
 	d.want("send desk 981 --key node", exitSuccess, "^warning: this leaves 9 coins")
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/internal/stake"
 )
@@ -30,7 +32,7 @@ func (s *sender) beginOrder(ctx context.Context, cmd *cobra.Command) (*client.Or
 	return s.node.Organisations(ctx)
 }
 
-// runOrder sends a transaction to the system account. It warns first if that could stop finality, or leaves a bond without a seat.
+// runOrder sends a transaction to the system account. It first lets confirmSeat and confirmOrder decide.
 func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result, error) {
 	if t.To = chain.SystemAddress; s.library == nil {
 		if err := s.prepare(ctx, &t); err != nil {
@@ -40,21 +42,61 @@ func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result
 	if err := s.confirmSeat(ctx, t); err != nil {
 		return nil, err
 	}
-	result, err := job.Order(ctx, s.node, jobSender{s}, t, func(warning *job.Error) error {
-		hint := ""
-		if warning.Code == job.CodeNoQuorum {
-			hint = "; see lp2pnode validator list (in a permissioned network, a new node first needs lp2pnode member add)"
-			withdrawal := ballot.ValidatorPlaceholder(s.key.Address()) // nobody seconds it
-			if !s.keys.canAsk() && t.Data != chain.ProposeOrder(withdrawal.Validator, withdrawal.Power) {
-				return fmt.Errorf("nothing was sent, because %w%s", warning, hint)
-			}
-		}
-		return s.keys.warnAndAsk(ctx, warning.Error()+hint, "Send it anyway?")
-	})
+	result, err := job.Order(ctx, s.node, jobSender{s}, t, func(warning *job.Error) error { return s.confirmOrder(ctx, t, warning) })
+	if jobCode(err) == job.CodeNoKey {
+		return nil, asUsage(err)
+	}
 	if result != nil && result.Err != nil {
 		err = nil // conclude adds advice to it
 	}
 	return result, err
+}
+
+// confirmOrder decides about an order that could stop finality. On a terminal, it asks. Without one, it refuses an order that
+// would lose the quorum, because no vote could take that back.
+func (s *sender) confirmOrder(ctx context.Context, t chain.Transaction, warning *job.Error) error {
+	if warning.Code != job.CodeNoQuorum {
+		return s.keys.warnAndAsk(ctx, warning.Error(), "Send it anyway?")
+	}
+	var b chain.Ballot
+	_ = json.Unmarshal([]byte(t.Data), &b) // Other orders leave it empty.
+	if b == ballot.ValidatorPlaceholder(s.key.Address()) {
+		return nil // Nobody seconds the withdrawal of a vote, so it changes no validator.
+	}
+	if !s.keys.canAsk() && !s.isVoteToEnd(ctx, b) {
+		return errLosesQuorum(warning)
+	}
+	return s.keys.warnAndAsk(ctx, warning.Error()+quorumHint, "Send it anyway?")
+}
+
+// isVoteToEnd reports whether a ballot is meant to lose the quorum. The removal of a validator is not, even if it leaves the
+// keyless one with enough power.
+func (s *sender) isVoteToEnd(ctx context.Context, b chain.Ballot) bool {
+	if b.Validator != ending.Address {
+		return false
+	}
+	v, err := s.node.Validators(ctx)
+	return err == nil && ballot.Ends(v, b)
+}
+
+// checkLaterOrder returns the error with which confirmOrder would refuse an order without asking. A command that takes
+// other steps before that order calls it first.
+func (s *sender) checkLaterOrder(ctx context.Context, from chain.Address, data string) error {
+	if s.keys.canAsk() {
+		return nil
+	}
+	warning, err := job.CheckOrder(ctx, s.node, s.rules, chain.Transaction{From: from, To: chain.SystemAddress, Data: data})
+	if warning != nil && warning.Code == job.CodeNoQuorum {
+		return errLosesQuorum(warning)
+	}
+	return err
+}
+
+// quorumHint follows the warning job.CodeNoQuorum.
+const quorumHint = "; see lp2pnode validator list (in a permissioned network, a new node first needs lp2pnode member add)"
+
+func errLosesQuorum(warning *job.Error) error {
+	return fmt.Errorf("nothing was sent, because %w%s, or confirm the change on a terminal", warning, quorumHint)
 }
 
 // confirmSeat warns if an order leaves its sender with a bond but without a seat. On a terminal, it asks.

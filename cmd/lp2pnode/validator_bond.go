@@ -8,8 +8,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-const aboutSeat = ` It does the same if your bond would be too small to make you a
-validator.`
+const aboutSeat = ` If your bond would be too small to make you a
+validator, it prints a warning, and asks only on a terminal.`
 
 func newValidatorBond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{

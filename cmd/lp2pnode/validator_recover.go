@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -76,11 +77,23 @@ machine with --reopen and --out. Name each validator whose key is safe with --va
 	}, "data-dir", "genesis")
 }
 
+// parseRemaining returns the validators of a new recovery.
+func parseRemaining(entries []string) (chain.Validators, error) {
+	validators, err := parseValidators(entries)
+	if validators[ending.Address] > 0 {
+		return nil, usagef("--validator: %s is the keyless validator that ends a ledger: leave it out", ending.Address)
+	}
+	if err := cmp.Or(err, checkValidatorKeys(entries)); err != nil {
+		return nil, usagef("--validator: %w", err)
+	}
+	return validators, nil
+}
+
 // makeRecovery writes the file with which operators replace the validators after the tip.
 func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) error {
-	validators, err := parseValidators(remaining)
+	validators, err := parseRemaining(remaining)
 	if err != nil {
-		return usagef("--validator: %w", err)
+		return err
 	}
 	node, err := c.options.clientOfOneNode(ctx)
 	if err != nil {
@@ -126,9 +139,9 @@ func makeClockRecovery(ctx context.Context, c *cli, path string) error {
 
 // makeReopeningRecovery writes the file with which operators continue an ended ledger.
 func makeReopeningRecovery(ctx context.Context, c *cli, remaining []string, path string) error {
-	validators, err := parseValidators(remaining)
+	validators, err := parseRemaining(remaining)
 	if err != nil {
-		return usagef("--validator: %w", err)
+		return err
 	}
 	return makeRecoveryWithBlocks(c, path, func(d *node.Directory, waits func(time.Time)) ([]byte, error) {
 		return d.MakeReopeningRecovery(ctx, validators, waits)

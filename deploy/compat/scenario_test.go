@@ -200,6 +200,8 @@ func (p *program) useAuthority() {
 	other.stop()
 	// It only votes, so that each run has the same blocks.
 	other = p.start("scratch/second", "--mine=false --bootstrap /ip4/127.0.0.1"+port+"/p2p/"+first)
+	other.await("/v1/status", "$.peers", "1") // A script cannot give more power to a validator that is offline.
+	n.await("/v1/status", "$.peers", "1")
 	if p.facts["command validator withdraw"] {
 		n.transact("validator propose", second, "--power 3")
 		n.ask("validator withdraw")

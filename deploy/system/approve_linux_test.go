@@ -123,7 +123,9 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	fifth.killCommand()
 	fifth.begin("lp2pnode", false)
 	fifth.until("lp2pnode status --json", `"agent": ?"[^"]*fifth`)
-	south.until("lp2pnode validator list", `fifth +1 of 5 +yes`)
+	for _, name := range []string{"north", "east", "fifth"} {
+		south.until("lp2pnode validator list", name+` +1 of 5 +yes`)
+	}
 	south.says("lp2pnode expel fifth", 0, `remove the validator \w+ \(fifth\)`)
 	outsider := newParty(t, "outsider", north.dir, "LP2P_API=off")
 	verify := "lp2pnode verify --genesis " + south.home + "/.local/share/lp2pnode/genesis.json "

@@ -10,7 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
+func TestValidatorNamesAnOwnerAndKeepsItsQuorum(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	run := func(want string, args ...string) string {
@@ -35,5 +35,8 @@ func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
 
 	run(id+" owns the network", "validator", "nominate", id, "--data-dir", dir)
 	run(id+"  owner", "member", "remove", lost, "--data-dir", dir)
-	run("would lose the quorum", "validator", "propose", lost, "--data-dir", dir)
+	out, err := exec.CommandContext(t.Context(), "lp2pnode", "validator", "propose", lost, "--data-dir", dir).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "nothing was sent, because this change would lose the quorum") {
+		t.Errorf("want a refusal of the lost node as a validator, got %v: %s", err, out)
+	}
 }

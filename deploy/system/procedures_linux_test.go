@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -192,6 +193,13 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	nodetest.Await(t, "the new owner", func() bool { return north.shell(t.Context(), "lp2pnode member add "+fifth.address).Run() == nil })
 	fifth.starts("validators", "--trust HASH", "--members-only")
 	fifth.awaits("the chain", func(v *client.Validators) bool { return v.Final.Height > 0 })
+	for _, o := range []*organisation{north, east, south} { // Without a terminal, a proposal must not lose the quorum.
+		o.awaits("a quorum with the new node", func(v *client.Validators) bool {
+			peers, _ := o.api().Peers(t.Context())
+			online, needed := v.QuorumAfter(chain.Ballot{Validator: chain.Address(fifth.address), Power: 1}, peers)
+			return online >= needed
+		})
+	}
 	eachTypes("validators", "propose ADDRESS$", north, east, south)
 	allVote(5, north, east, south, fifth)
 	m.values["ADDRESS"] = west.address

@@ -1,4 +1,4 @@
-// Package payee tells whether an address can have a key, so that no coins are sent where nobody can own them.
+// Package payee tells whether an address can have a key, so that no coins and no voting power go where nobody can use them.
 //
 // This is no rule of consensus, and no check of addresses in general: a ledger ends by electing a validator that cannot sign.
 package payee
@@ -25,12 +25,10 @@ func Check(address chain.Address) error {
 	return nil
 }
 
-// CheckSigners is Check for addresses that will have to sign.
-func CheckSigners(addresses ...chain.Address) error {
-	for _, address := range addresses {
-		if Check(address) != nil {
-			return fmt.Errorf("no key can have the address %s: it is probably mistyped, so copy it again from its owner", address)
-		}
+// CheckSigner returns an error unless an address can have a key. A validator or an administrator without one could never sign.
+func CheckSigner(address chain.Address) error {
+	if Check(address) != nil || address == chain.SystemAddress {
+		return fmt.Errorf("no key can have the address %s: it is probably mistyped, so copy it again from its owner", address)
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ func TestEveryKeyAndTheSystemAccountCanBePaid(t *testing.T) {
 		if err := Check(address); err != nil {
 			t.Error(err)
 		}
+		if err := CheckSigner(address); (err != nil) != (address == chain.SystemAddress) {
+			t.Errorf("%s as a signer: got %v", address, err)
+		}
 	}
 }
 
@@ -30,7 +33,7 @@ func TestAddressWithoutAKeyIsRefused(t *testing.T) {
 		"no point":             withY(2),
 		"outside the subgroup": withY(3),
 	} {
-		if Check(address) == nil {
+		if Check(address) == nil || CheckSigner(address) == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}

@@ -44,6 +44,7 @@ const (
 // The codes of [Order], beside CodeOptions.
 const (
 	CodeNoStake  Code = "no_stake"  // the chain has no stake, so it takes no bond, no unbonding and no coins for the system account
+	CodeNoKey    Code = "no_key"    // the vote would add a validator or an organisation whose address can have no key
 	CodeNoQuorum Code = "no_quorum" // warning: too few validators would be online for a final block
 	CodeLastBond Code = "last_bond" // warning: no bond would be left that can make a validator
 	CodeNoSeat   Code = "no_seat"   // warning: the sender would keep coins bonded without being a validator

@@ -14,7 +14,8 @@ import (
 
 // Order sends a transaction to the system account: a vote, a bond, or a change of a writer. Set its Data
 // with a function such as chain.ProposeOrder, or its Amount for a bond. node must be the node of s.
-// On a chain without stake, Order refuses an Amount and an unbonding with [CodeNoStake].
+// On a chain without stake, Order refuses an Amount and an unbonding with [CodeNoStake]. It refuses a vote to add a
+// validator or an organisation whose address can have no key with [CodeNoKey], unless that is the vote to end the ledger.
 //
 // If the order could stop finality, Order first calls confirm, and sends nothing if that returns an
 // error. If confirm is nil, the warning is the error. The warning of [CheckSeat] stops no order, and is
@@ -37,7 +38,7 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 		return nil, withCode(CodeNoStake, err)
 	}
 	o := parseOrder(&t)
-	warning, err := o.checkFinality(ctx, node, rules)
+	warning, err := CheckOrder(ctx, node, rules, t)
 	switch {
 	case warning != nil && confirm == nil:
 		err = warning

@@ -6,10 +6,19 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ending"
+	addresses "github.com/lp2pnode/lp2pnode/internal/payee"
 )
 
-// checkFinality returns a warning if no block might become final after the order.
-func (o order) checkFinality(ctx context.Context, node *client.Client, rules *chain.Rules) (warning *Error, err error) {
+// CheckOrder returns the warning with which [Order] would call confirm, or the error [CodeNoKey], and sends nothing. Set the
+// From of t. Use it for an order that comes last in a series, so that you do not have to give up halfway.
+func CheckOrder(ctx context.Context, node *client.Client, rules *chain.Rules, t chain.Transaction) (warning *Error, err error) {
+	o := parseOrder(&t)
+	if o.Administrator != "" && rules.Params.Organisations != nil {
+		if err := addresses.CheckSigner(o.Administrator); err != nil {
+			return nil, withCode(CodeNoKey, err)
+		}
+	}
 	stake := rules.Params.Consensus == "stake"
 	if len(rules.Params.Validators) == 0 || stake && o.bond+o.Unbond == 0 || !stake && o.Validator == "" {
 		return nil, nil
@@ -19,9 +28,16 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 		return nil, err
 	}
 	before, after := powers(v.AtTip()), powers(v.AtTip())
-	if !stake {
+	if ending.HasEnded(before) { // There is no quorum to lose, and the node says that the ledger has ended.
+		return nil, nil
+	}
+	if stake {
+		before, after, err = o.elect(ctx, node, v, rules.Params.MinBond)
+	} else {
 		after[o.Validator] = o.Power
-	} else if before, after, err = o.elect(ctx, node, v, rules.Params.MinBond); err != nil {
+		err = checkCandidate(before, o.Ballot)
+	}
+	if err != nil {
 		return nil, err
 	}
 	maps.DeleteFunc(after, func(_ chain.Address, power uint64) bool { return power == 0 })
@@ -35,8 +51,16 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	if err != nil {
 		return nil, err
 	}
-	online, needed := v.QuorumOf(after, peers)
-	if online >= needed {
+	if keepsQuorum(v, peers, before, after) {
+		return nil, nil
+	}
+	// The node is not among its own peers, but it is online, and the order may make it a validator.
+	status, err := node.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	peers = append(peers, client.Peer{ID: status.PeerID, State: client.PeerConnected})
+	if keepsQuorum(v, peers, before, after) {
 		return nil, nil
 	}
 	advice := "first connect the missing nodes, or remove validators that are gone"
@@ -45,7 +69,36 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	} else if stake {
 		advice = "first connect the missing nodes, or let the working ones bond more"
 	}
+	online, needed := v.QuorumOf(after, peers)
 	return errorf(CodeNoQuorum, "this change would lose the quorum: a final block would need power %d, and this node sees only %d online; %s", needed, online, advice), nil
+}
+
+// checkCandidate returns an error if a ballot adds a validator that could never sign, and is not the vote to end the ledger.
+func checkCandidate(validators chain.Validators, b chain.Ballot) error {
+	isNew := b.Power > 0 && validators[b.Validator] == 0
+	if !isNew || ending.Ends(validators, b) {
+		return nil
+	}
+	if err := addresses.CheckSigner(b.Validator); err != nil {
+		return withCode(CodeNoKey, err)
+	}
+	return nil
+}
+
+// keepsQuorum reports whether a change of the validators is safe for finality, as far as a node with these peers can tell.
+// A change that only gives power to online validators is always safe, even if the node sees too few of the others.
+func keepsQuorum(v *client.Validators, peers []client.Peer, before, after chain.Validators) bool {
+	online, needed := v.QuorumOf(after, peers)
+	if online >= needed {
+		return true
+	}
+	for address, power := range before {
+		if after[address] < power {
+			return false
+		}
+	}
+	wasOnline, _ := v.QuorumOf(before, peers)
+	return online-wasOnline == after.Total()-before.Total()
 }
 
 // elect returns the validators that the next epoch would have without the order, and with it. The
