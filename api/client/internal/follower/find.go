@@ -64,7 +64,14 @@ func (c *catalog) find(length int64, has func(*batchfile.Source) int64) (*batchf
 		} else if err != nil {
 			continue
 		}
-		if n := has(log); n > 0 && (isLive || c.names.fits(f.path) || c.isTracked(f) || c.mayHave(log, n, c.Own)) {
+		n := has(log)
+		if isLive && 0 < n && n < markBytes { // The next log may begin with the same heading.
+			if rotated := c.findInSubdirectory(has); rotated != nil {
+				_ = log.Close() // it was only read
+				return rotated, nil
+			}
+		}
+		if n > 0 && (isLive || c.names.fits(f.path) || c.isTracked(f) || c.mayHave(log, n, c.Own)) {
 			if !isLive {
 				c.names.learn(f.path, f.stamp().sameInode(c.Own))
 			}
@@ -73,7 +80,10 @@ func (c *catalog) find(length int64, has func(*batchfile.Source) int64) (*batchf
 		}
 		_ = log.Close() // it was only read
 	}
-	return nil, c.checkListing()
+	if err := c.checkListing(); err != nil || !c.hasLater() {
+		return nil, err
+	}
+	return c.findInSubdirectory(has), nil
 }
 
 // takeOver makes a file that of the present log.

@@ -34,6 +34,11 @@ func (s stamp) sameInode(other stamp) bool { return s.Inode != 0 && s.Inode == o
 // isOlder allows for a program that rounds the time of a file when it compresses it.
 func (s stamp) isOlder(other stamp) bool { return s.Modified < other.Modified-int64(time.Second) }
 
+// isBefore is stricter than isOlder: an earlier time must be that of the other stamp, rounded down to a second.
+func (s stamp) isBefore(other stamp) bool {
+	return s.Modified < other.Modified && s.Modified != other.Modified-other.Modified%int64(time.Second)
+}
+
 // listed is a regular file in a directory of a log.
 type listed struct {
 	fs.FileInfo
