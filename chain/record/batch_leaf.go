@@ -26,7 +26,7 @@ type Leaf struct {
 	Salt   [16]byte   // random, and new for each leaf
 
 	// Unended means that the log ends in this line, which has no line end, so it may go on. A receipt
-	// file keeps this beside the leaf, and nobody signs it.
+	// file keeps this beside the leaf, where nobody signs it, so a writer also marks the salt.
 	Unended bool
 
 	erased  chain.Hash // the hash of the leaf, if nothing else is left

@@ -52,6 +52,7 @@ type BatchReader struct {
 	batches     uint64
 	erased      uint64
 	repeated    lineNumbers // the lines that came again
+	unmarked    repeat      // the last item that repeats a line whose salt does not say that it was unended
 	salted      bool        // an item that is not erased has been read
 	restarted   bool        // the first such item has the mark of a restart
 	failure     error       // of Next, which NextLine has put off
@@ -118,7 +119,7 @@ func (r *BatchReader) Receipt() *chain.Receipt { return r.receipt }
 func (r *BatchReader) Waiting() []Batch { return r.waiting }
 
 // Continue returns a writer that appends to the file. Call it after Next has returned io.EOF, or an
-// error with Cut. Before you write, remove the line that is cut, or end the last line.
+// error with Cut, and after CheckRepeats. Before you write, remove the line that is cut, or end the last line.
 func (r *BatchReader) Continue(to io.Writer) *BatchWriter { return continueFile(to, r.open) }
 
 // items returns the number of files or lines that were read.

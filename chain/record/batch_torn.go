@@ -90,12 +90,31 @@ func (r *BatchReader) takeLeaf() error {
 	if !r.salted && !l.IsErased() {
 		r.salted, r.restarted = true, loglink.HasLostMark(l.Salt)
 	}
+	if l.again && !loglink.HasUnendedMark(r.last.Salt) {
+		r.unmarked = repeat{line: r.number, batch: r.batches + 1}
+	}
 	if l.again {
 		r.repeated.add(r.open.after + 1)
 	} else if l.IsErased() {
 		r.erased++
 	}
 	return nil
+}
+
+// repeat is the place of an item that repeats a line.
+type repeat struct {
+	line  uint64 // of the receipt file
+	batch uint64 // counted from 1, or 0 if there is no such item
+}
+
+// CheckRepeats returns a *DamageError if an item without a receipt repeats a line whose salt does not say that it was
+// unended. Anybody could have appended such an item, so a writer must not sign it. Verifiers do not apply this rule,
+// because earlier releases did not mark their salts. Call it after the last item was read.
+func (r *BatchReader) CheckRepeats() error {
+	if proved := r.batches - uint64(len(r.waiting)); r.unmarked.batch <= proved {
+		return nil
+	}
+	return &DamageError{Line: r.unmarked.line, Err: errors.New("the item repeats a line, but nothing proves that this line was unfinished when it was recorded")}
 }
 
 // NextLine is like Next, but returns each line of a log once, with its last leaf. Only the last line

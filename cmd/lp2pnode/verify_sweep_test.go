@@ -380,9 +380,8 @@ func (c *sweepCase) recordAfterEdits(s *verdictSweep, original sweepQuestion) {
 		status := run(c.t.Context(), []string{"record", c.path, "--lines", "--receipt", c.receipt, "--key", c.key}, c.env, nil, io.Discard, io.Discard)
 		row.q.receipt, row.q.node, row.q.demand = c.read(c.receipt), "up", "current"
 		got := c.ask(s, row.q)
-		honest := row.code == record.CodeLineExtended
-		passes := honest && !slices.Contains(c.form.always, record.CodeLogRestarted)
-		if !slices.Contains(got.codes(), row.code) || (got.Result == record.Valid) != passes || (status == exitSuccess) != honest {
+		honest := row.code == record.CodeLineExtended && c.form.name == "torn log"
+		if !slices.Contains(got.codes(), row.code) || (got.Result == record.Valid) != honest || (status == exitSuccess) != honest {
 			c.t.Errorf("record exits with %d, and the verdict is then %v; want %s", status, got, row.code)
 		}
 	}

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -58,17 +59,47 @@ func TestRefusingSignerIsAskedWithGrowingPauses(t *testing.T) {
 	})
 }
 
-func TestLineThatATabLetsGrowIsNamed(t *testing.T) {
-	dir, n := logtest.Write(t, t.TempDir(), map[string]string{"log": "start\npay 100\n"}), logtest.NewNotary("a", 1)
+func TestUnendedLineThatHasGrownIsNamed(t *testing.T) {
+	dir, n := logtest.Write(t, t.TempDir(), map[string]string{"log": "start\npay 100"}), logtest.NewNotary("a", 1)
 	receipt, log, said := filepath.Join(dir, "r"), filepath.Join(dir, "log"), ""
-	o := archive.Options{Warn: func(why error) { said += why.Error() }}
+	o := archive.Options{Finished: true, Warn: func(why error) { said += why.Error() }}
 	must(archive.RecordLog(t.Context(), n, log, receipt, o))
-	text := string(must(os.ReadFile(receipt)))
-	at := strings.LastIndex(text, `{"check"`)
-	logtest.Write(t, dir, map[string]string{"log": "start\npay 100000\n", "r": text[:at] + "\t" + text[at:]})
+	logtest.AppendTo(log, "000\n")
 	must(archive.RecordLog(t.Context(), n, log, receipt, o))
 	logtest.WantPart(t, said, "line 2", "has become longer")
 	logtest.WantPart(t, string(must(os.ReadFile(receipt))), `"pay 100"`, `"again":1`)
+}
+
+// withForgedTab records "pay 100" as a complete line, and then calls it unended. It returns the directory of the receipt file r.
+func withForgedTab(t *testing.T, n *logtest.Notary, log string) string {
+	logtest.WithoutSyncs(t)
+	dir := t.TempDir()
+	must(archive.RecordLines(t.Context(), n, strings.NewReader("start\npay 100\n"), filepath.Join(dir, "r"), archive.Options{}))
+	text := string(must(os.ReadFile(filepath.Join(dir, "r"))))
+	at := strings.LastIndex(text, `{"check"`)
+	return logtest.Write(t, dir, map[string]string{"log": log, "r": text[:at] + "\t" + text[at:]})
+}
+
+func TestTabAloneLetsNoLineOfAFileGrow(t *testing.T) {
+	n := logtest.NewNotary("a", 1)
+	dir := withForgedTab(t, n, "start\npay 100000\n")
+	receipt, log := filepath.Join(dir, "r"), filepath.Join(dir, "log")
+	_, err := archive.RecordLog(t.Context(), n, log, receipt, archive.Options{})
+	wantError(t, err, archive.ErrExists)
+	logtest.WantPart(t, fmt.Sprint(err), "does not prove that line 2")
+	want(t, len(n.Records), 1)
+	want(t, logtest.Verify(t, receipt, log), "NOT PROVED YET")
+}
+
+func TestTabAloneLetsAStreamOnlyEndTheLine(t *testing.T) {
+	for input, log := range map[string]string{"000\n": "start\npay 100\n000\n", "\nnext\n": "start\npay 100\nnext\n"} {
+		n, said := logtest.NewNotary("a", 1), ""
+		dir := withForgedTab(t, n, log)
+		o := archive.Options{Warn: func(why error) { said += why.Error() }}
+		must(archive.RecordLines(t.Context(), n, strings.NewReader(input), filepath.Join(dir, "r"), o))
+		logtest.WantPart(t, said, "line 2", "further text begins a new line")
+		want(t, logtest.Verify(t, filepath.Join(dir, "r"), filepath.Join(dir, "log")), "VALID")
+	}
 }
 
 func TestASenderWithoutANodeContinuesALogOnlyWithAWarning(t *testing.T) {

@@ -86,12 +86,12 @@ func newLeaf(wanted record.Record) ([]byte, error) {
 	return raw, nil
 }
 
-// newSalt returns a random salt in hex that verifiers do not take for the mark of a restarted log.
+// newSalt returns a random salt in hex that has neither the mark of a restarted log nor that of an unended line.
 func newSalt() string {
 	for {
 		var salt [16]byte
 		_, _ = rand.Read(salt[:]) // never fails
-		if !loglink.HasLostMark(salt) {
+		if !loglink.HasLostMark(salt) && !loglink.HasUnendedMark(salt) {
 			return hex.EncodeToString(salt[:])
 		}
 	}

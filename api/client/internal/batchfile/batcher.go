@@ -273,7 +273,7 @@ func (b *Batcher) endInput() {
 	}
 }
 
-// warnOfLongerLine names a line that was recorded again. Only an unsigned mark has said that it had no end.
+// warnOfLongerLine names a line that was recorded again. It had no end, but nothing says who has added to it.
 func (b *Batcher) warnOfLongerLine() {
 	b.File.mu.Lock()
 	line := b.File.longer

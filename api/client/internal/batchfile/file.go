@@ -126,6 +126,9 @@ func (f *File) Load(ctx context.Context, format record.Format, from chain.Addres
 	case !damaged && !errors.Is(err, io.EOF):
 		return err
 	}
+	if err := r.CheckRepeats(); err != nil {
+		return fmt.Errorf("%s is damaged in %w; use another copy, or choose another name", f.Path, err)
+	}
 	return f.prepareEnd(ctx, damaged)
 }
 
@@ -186,7 +189,7 @@ func (f *File) Write(p []byte) (int, error) {
 // Sync waits until the disk has the file.
 func (f *File) Sync() error { return safefile.SyncLog(f.File) }
 
-// salt gives a leaf a new salt, which has a mark exactly if the log has it (protocol §9.10).
+// salt gives a leaf a new salt, which has a mark exactly if the log or the line has it (protocol §9.2 and §9.10).
 func (f *File) salt(l *record.Leaf) error {
 	for {
 		if _, err := io.ReadFull(f.salts, l.Salt[:]); err != nil {
@@ -200,8 +203,11 @@ func (f *File) salt(l *record.Leaf) error {
 		if f.ended {
 			loglink.MarkEnded(&l.Salt)
 		}
+		if l.Unended {
+			loglink.MarkUnended(&l.Salt)
+		}
 		hasItsMarks := f.marked || !loglink.HasLostMark(l.Salt) && loglink.LateIn(l.Salt) == f.late
-		if hasItsMarks && loglink.HasEndedMark(l.Salt) == f.ended {
+		if hasItsMarks && loglink.HasEndedMark(l.Salt) == f.ended && loglink.HasUnendedMark(l.Salt) == l.Unended {
 			return nil
 		}
 	}
@@ -247,7 +253,7 @@ func (f *File) AddSalted(l *record.Leaf) error {
 	return f.write(func() error { return f.to.Add(l) })
 }
 
-// extend takes all that there is so far of the unended last line. Call it before add.
+// extend takes all that there is so far of the unended last line, which may be longer only if mayGoOn holds. Call it before Add.
 func (f *File) extend(whole *record.Leaf) error {
 	return f.write(func() error {
 		same := f.Last.IsErased() || SameLine(f.Last, whole)

@@ -31,7 +31,7 @@ func RecordStream(ctx context.Context, s Chain, lines io.Reader, receiptFile str
 	if err != nil {
 		return nil, err
 	}
-	return b.Take(ctx, func() error { return appendStream(b.File, b.File.LinesOf(lines).Next) })
+	return b.takeStream(ctx, b.File.LinesOf(lines).Next)
 }
 
 // RecordFile adds the new lines of a file or a pipe to a receipt file, as archive.RecordLog describes.
@@ -157,14 +157,8 @@ func appendStream(to *File, next func() (*record.Leaf, error)) error {
 	if err != nil {
 		return endOfLines(err)
 	}
-	var whole *record.Leaf
-	if last := to.Last; last != nil && last.Unended && last.IsErased() {
-		whole = first
-	} else if last != nil && last.Unended && to.Snapshot().Items > 1 {
-		whole = last.Join(first)
-	}
 	ended := !first.Unended
-	if whole != nil {
+	if whole := to.joinRest(first); whole != nil {
 		err = to.extend(whole)
 	} else {
 		first.Unended = false // a stream without any line end is one event, and the next stream is another

@@ -30,12 +30,17 @@ func (m *Matcher) Visit(recorded *record.Leaf) error {
 		return fmt.Errorf("cannot read line %d of %s: %w", m.Number, m.LogFile, err)
 	}
 	same := l != nil && (recorded.IsErased() || SameLine(l, recorded))
-	goesOn := l != nil && recorded.Unended && l.Extends(recorded)
-	if m.endsRecorded = same && l.Unended; same || goesOn && m.Number > 1 {
+	isLonger := l != nil && recorded.Unended && l.Extends(recorded)
+	m.endsRecorded = same && l.Unended
+	if same || isLonger && mayGoOn(recorded) && m.Number > 1 {
 		return nil
 	}
-	if m.Differs = true; goesOn {
+	m.Differs = true
+	switch {
+	case isLonger && m.Number == 1:
 		return Existsf(m.ReceiptFile, "has only the start of line 1 of %s, which cannot be continued: choose another name", m.LogFile)
+	case isLonger:
+		return Existsf(m.ReceiptFile, "does not prove that line %d of %s was unfinished, and that line has become longer: find out who changed it, and choose another name", m.Number, m.LogFile)
 	}
 	return Existsf(m.ReceiptFile, "%s does not have its line %d: for a new log, choose another name", m.LogFile, m.Number)
 }

@@ -58,7 +58,7 @@ func recordPipe(ctx context.Context, s Chain, logFile, receiptFile string, o Opt
 	if len(m.seen) > 0 {
 		o.Warn(fmt.Errorf("%s does not begin with the lines of %s, so its lines are appended", logFile, receiptFile))
 	}
-	return b.Take(ctx, func() error { return appendStream(b.File, m.replay) })
+	return b.takeStream(ctx, m.replay)
 }
 
 // CauseOr returns why ctx has ended, or else err.

@@ -101,7 +101,8 @@ func (f *File) lostBatches(ctx context.Context, s Chain, last string) (lost []re
 	return lost, nil
 }
 
-// BatchesUpTo returns the batches of a log up to one. The receipt file at path must have been checked.
+// BatchesUpTo returns the batches of a log up to one. The receipt file at path must have been checked, but somebody may have
+// written to it since, so each batch has to name the one before.
 func BatchesUpTo(file io.Reader, path, last string) (batches []record.Batch, _ error) {
 	for lines := json.NewDecoder(input.NewReader(file)); ; {
 		var line struct {
@@ -115,6 +116,9 @@ func BatchesUpTo(file io.Reader, path, last string) (batches []record.Batch, _ e
 			continue
 		}
 		b := record.Batch{After: line.After, Lines: line.Lines, Previous: line.Previous, Root: line.Root}
+		if len(batches) > 0 && b.Previous != loglink.HashOf(batches[len(batches)-1].String()) {
+			return nil, fmt.Errorf("the batches of %s do not follow each other, so it was changed while it was open: restore it from a copy", path)
+		}
 		if batches = append(batches, b); b.String() == last {
 			return batches, nil
 		}

@@ -1,6 +1,8 @@
 package follower
 
 import (
+	"context"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
@@ -8,4 +10,13 @@ import (
 // LostLinks is lostLinks for the file at a path.
 func LostLinks(path string, key chain.Address, latest loglink.Start, isLost func(*chain.Receipt) (bool, error)) ([]loglink.Link, error) {
 	return lostLinks(linksFile{path, key}, latest, isLost)
+}
+
+// OpenEnded opens and closes a dated receipt file whose last line is the receipt of a batch.
+func OpenEnded(ctx context.Context, path string, key chain.Address, batch string) error {
+	f, err := endedLog{path, loglink.HashOf(batch)}.open(ctx, key)
+	if err != nil {
+		return err
+	}
+	return f.Finish()
 }

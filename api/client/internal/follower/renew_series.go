@@ -21,6 +21,19 @@ type endedLog struct {
 	last chain.Hash // of its last batch
 }
 
+// open fails unless the file ends with the batch whose signature lostLogs has checked. A reader skips the receipt of an earlier
+// batch in the last line, so the batches after that one might never have been signed.
+func (log endedLog) open(ctx context.Context, key chain.Address) (*batchfile.File, error) {
+	f, err := batchfile.Open(ctx, log.path, record.Log, key, nil)
+	if err != nil {
+		return nil, err
+	}
+	if r := f.Snapshot().Receipt; r == nil || loglink.HashOf(r.Transaction.Data) != log.last {
+		return nil, errors.Join(errors.New("its last line is not the receipt of its last batch"), f.Finish())
+	}
+	return f, nil
+}
+
 // renewSeries gives new receipts to the rotated logs, starts and ends whose blocks the chain has given
 // up. It records them in their old order.
 func (w *follower) renewSeries(ctx context.Context) error {
@@ -141,7 +154,7 @@ func lastReceiptOf(path string) *chain.Receipt {
 func (w *follower) renewEnded(ctx context.Context, logs []endedLog) error {
 	for _, log := range logs {
 		written := modTime(log.path)
-		f, err := batchfile.Open(ctx, log.path, record.Log, w.sender.Address(), nil)
+		f, err := log.open(ctx, w.sender.Address())
 		if err != nil && ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {

@@ -1,9 +1,12 @@
 package follower_test
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/api/client/internal/follower"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
@@ -32,4 +35,14 @@ func TestInterruptedRenewalOfLinksGoesOn(t *testing.T) {
 		add(link)
 	}
 	want(t, countLost(), 0)
+}
+
+func TestReceiptOfAnEarlierBatchInTheLastLineRenewsNoLaterOne(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	n, path := logtest.NewNotary("a", 1), filepath.Join(t.TempDir(), "r")
+	first := must(archive.RecordLines(t.Context(), n, strings.NewReader("a\n"), path, archive.Options{})).Receipt
+	last := must(archive.RecordLines(t.Context(), n, strings.NewReader("b\n"), path, archive.Options{})).Receipt
+	wantError(t, follower.OpenEnded(t.Context(), path, n.Address(), last.Transaction.Data), nil)
+	logtest.AppendTo(path, string(first.Canonical())+"\n")
+	logtest.WantPart(t, fmt.Sprint(follower.OpenEnded(t.Context(), path, n.Address(), first.Transaction.Data)), "not the receipt of its last batch")
 }
