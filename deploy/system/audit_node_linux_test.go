@@ -36,6 +36,7 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 	finds("cut --gapless", "NOT VALID nonce_missing withdrawn")
 	finds("export --gapless --until 2998", "VALID withdrawn")
 	finds("new/r.jsonl --series --file new --until 2998", "VALID log_restarted")
+	finds("new/r.jsonl --series --file new --since 2001 --until 2998", "NOT VALID log_restarted begun_in_period")
 	finds("old/r.jsonl --series --file old --until 9999", "NOT PROVED YET period_open other_series")
 	finds("old/r.jsonl --series --file old --until 2998", "NOT PROVED YET period_open other_series")
 	north.output(`lp2pnode checkpoint publish www --origin north.example.org/union --once && printf 'log %s\nquorum none\n' "$(cat www/log.vkey)" >policy`)

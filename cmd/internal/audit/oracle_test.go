@@ -189,7 +189,7 @@ func (h *history) judge(q question) (*audit.SeriesVerdict, *fault) {
 		return nil, &fault{"untouched, but there is no verdict " + mode, err.Error()}
 	case err != nil: // there is no verdict
 		return nil, nil
-	case isUntouched && v.Result == record.NotValid:
+	case isUntouched && v.Result == record.NotValid && !h.failsForAnotherHome(v, of, o.Period):
 		return v, &fault{fmt.Sprintf("untouched, but %s %s", v.Code, mode), v.Summary}
 	case isUntouched && len(h.homes) == 1 && h.blamesNeighbour(v, o.Period):
 		return v, &fault{"a neighbour is taken for a part of the series", v.Summary}
