@@ -181,7 +181,8 @@ func writeRecovery(c *cli, f *recovery.File, path, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := safefile.Write(path, raw, 0o666); err != nil {
+	// Blocks come from the store of a stopped node, so the file is as private as an export of that store.
+	if err := safefile.PublicUnless(len(f.Blocks) > 0).Write(path, raw); err != nil {
 		return err
 	}
 	c.out.printf("wrote %s: %s\nIts hash is %s. Give the file to all operators. Each of them compares the hash:\n\n    lp2pnode validator recover %s --check\n\nThen each stops the node, runs this with its data directory, and starts the node again:\n\n    lp2pnode validator recover %[4]s --data-dir %s\n",
@@ -220,11 +221,13 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 	if o.node.Params.Validators == nil {
 		return usagef("chain %s has no validators: pass --data-dir with the directory of your node, or --genesis with the genesis file of your chain for a new one", o.node.Params.ChainID)
 	}
+	isReopened := false
 	err = c.editDirectory(node.Create, func(d *node.Directory) error {
 		a, err := recovery.Prepare(d, f, time.Now())
 		if err != nil {
 			return err
 		}
+		isReopened = a.Reopens
 		if err := confirmLosses(ctx, c, a); err != nil {
 			return err
 		}
@@ -237,6 +240,10 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.out.printf("adopted recovery %s: %s\nStart the node again. If it is a validator that has lost its disk, and this recovery was created after that loss, first run lp2pnode validator resume.\n", f.Hash(), recoveryText(f))
+	if isReopened {
+		c.out.printf("In a permissioned network, the stolen node keys may still be members. Before you record anything, remove each of them:\n\n"+
+			"    lp2pnode expel ADDRESS --recovery %s\n", f.Hash())
+	}
 	if f.ReplacesBlocks() {
 		c.out.printf("Receipts that lead to a block after block %d are out of date: get new ones with lp2pnode receipt ID.\n"+
 			"If an application has applied such a block, remove its directory. It then builds its state again.\n", f.Kept())

@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,6 +30,9 @@ func TestLedgerIsReopenedInATerminalOnlyAfterAYes(t *testing.T) {
 	d := &desk{t: t, env: []string{"LP2P_DATA_DIR=" + cfg.DataDir, "XDG_DATA_HOME=" + t.TempDir()}, dir: t.TempDir()}
 	d.want("validator recover --reopen --validator nobody --out @file", exitUsage, "--validator: ")
 	d.want("validator recover --reopen --validator "+string(own)+" --out @file", exitSuccess, `after block \d+, 1 validator finalizes`)
+	if info, err := os.Stat(filepath.Join(d.dir, "file")); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("want a private file, because it has a block of the store, got %v and %v", info, err)
+	}
 
 	for _, c := range []struct {
 		answer   string
@@ -43,6 +47,9 @@ func TestLedgerIsReopenedInATerminalOnlyAfterAYes(t *testing.T) {
 		status := run(t.Context(), []string{"validator", "recover", filepath.Join(d.dir, "file")}, d.env, terminal, &out, terminal)
 		if hasEnded := ending.ReadMarker(cfg.DataDir) != nil; status != c.status || hasEnded != c.hasEnded {
 			t.Fatalf("after the answer %q, got status %d and ended = %t: %s", c.answer, status, hasEnded, &out)
+		}
+		if advisesExpulsion := strings.Contains(out.String(), "lp2pnode expel ADDRESS --recovery "); advisesExpulsion == c.hasEnded {
+			t.Errorf("want the advice to expel the stolen keys only once the ledger is reopened, got %s", &out)
 		}
 	}
 	// Adopting the file again reopens nothing, so it gives neither a warning nor advice about receipts.

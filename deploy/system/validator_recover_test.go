@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,9 @@ func TestAdviceAfterAFinalBlockFromTheFutureWorks(t *testing.T) {
 	p.Stop()
 
 	made := advised(t, work, advice, `validator recover --clock .*`)
+	if info, err := os.Stat(filepath.Join(work, regexp.MustCompile(`recovery-\d+\.jsonl`).FindString(advice))); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("want a private file, because it has records, got %v and %v", info, err)
+	}
 	if out := advised(t, work, made, `validator recover \S+ --check`); !strings.Contains(out, "gives up") {
 		t.Errorf("want what the file gives up, got %s", out)
 	}
