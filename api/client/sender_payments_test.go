@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -8,11 +9,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// wantSecondPaymentRefused pays the shop, and expects the advice to resume an earlier payment and no change of the pool.
-func wantSecondPaymentRefused(t *testing.T, n *testNode, cfg client.SenderConfig, earlier *chain.Transaction) {
+// wantSecondPaymentRefused pays a receiver, and expects the advice to resume an earlier payment and no change of the pool.
+func wantSecondPaymentRefused(t *testing.T, n *testNode, cfg client.SenderConfig, to chain.Address, earlier *chain.Transaction) {
 	t.Helper()
 	before := n.Ledger().Pool().Len()
-	sent, err := n.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: shop, Amount: 4, Data: "again"})
+	sent, err := n.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: to, Amount: 4, Data: "again"})
 	if client.CodeOf(err) != client.CodeReleasesPayments || !strings.Contains(err.Error(), "record --resume "+earlier.ID().String()) {
 		t.Errorf("want the advice to resume, got %v", err)
 	}
@@ -27,13 +28,13 @@ func TestNewPaymentRevivesNoneOfTheOutboxToItsReceiver(t *testing.T) {
 	send(t, first, noWait, "record")
 	earlier := pay(t, first, 5, "earlier")
 	n := newTestNode(t)
-	wantSecondPaymentRefused(t, n, cfg, earlier)
+	wantSecondPaymentRefused(t, n, cfg, shop, earlier)
 	resumeOnce(t, n.sender(cfg), earlier.ID())
 	pay(t, n.sender(cfg), 5, "meant as a second one")
 	n.want("record", "earlier", "meant as a second one")
 }
 
-func TestNewPaymentReleasesNoStrandedOneToItsReceiver(t *testing.T) {
+func TestNewPaymentReleasesNoStrandedOne(t *testing.T) {
 	for _, hasOutbox := range []bool{false, true} {
 		cfg := client.SenderConfig{Dir: t.TempDir()}
 		first := newTestNode(t).sender(cfg)
@@ -46,8 +47,45 @@ func TestNewPaymentReleasesNoStrandedOneToItsReceiver(t *testing.T) {
 		if !hasOutbox {
 			cfg.Dir = ""
 		}
-		wantSecondPaymentRefused(t, n, cfg, stranded)
+		wantSecondPaymentRefused(t, n, cfg, shop, stranded)
+		wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), stranded)
 	}
+}
+
+func TestNewPaymentFillsNoGapBeforeAPaymentOfTheOutbox(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir()}
+	first := newTestNode(t)
+	send(t, first.sender(client.SenderConfig{}), noWait, "missing")
+	stranded := pay(t, first.sender(cfg), 7, "stranded")
+	n := newTestNode(t)
+	wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), stranded)
+}
+
+// withoutPoolEntries is a transport that lists no pending transaction, as if others filled the first page of the pool.
+type withoutPoolEntries struct{}
+
+func (withoutPoolEntries) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/v1/pool" {
+		r = r.Clone(r.Context())
+		r.URL.RawQuery = "limit=0"
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+func TestNewPaymentReleasesNoStrandedOneThatThePoolDoesNotList(t *testing.T) {
+	n := newTestNode(t)
+	if _, err := n.api.Submit(t.Context(), n.Rules().Sign(chain.Transaction{To: shop, Amount: 7, Nonce: 1, Data: "stranded"}, senderKey.Seed())); err != nil {
+		t.Fatal(err)
+	}
+	n.api.HTTP = &http.Client{Transport: withoutPoolEntries{}}
+	sender := n.sender(client.SenderConfig{})
+	_, err := sender.Send(t.Context(), noWait, chain.Transaction{To: shop, Amount: 7})
+	if client.CodeOf(err) != client.CodeReleasesPayments || !strings.Contains(err.Error(), "missing nonce 0") {
+		t.Errorf("want a refusal, got %v", err)
+	}
+	send(t, sender, noWait, "fills the gap")
+	pay(t, sender, 7, "meant as a second one")
+	n.want("fills the gap", "stranded", "meant as a second one")
 }
 
 func TestPaymentThatRevivesNoneToItsReceiverIsSent(t *testing.T) {

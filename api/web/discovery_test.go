@@ -31,7 +31,7 @@ func TestPageNamesDroppedGossipAndUnusedInterfaces(t *testing.T) {
 	b.checkPage(n.url)
 }
 
-func TestPageAsksBeforeItReleasesAStrandedPayment(t *testing.T) {
+func TestPageRefusesAPaymentThatReleasesAStrandedOne(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 one")
 	_, bob := keyOf(2)
@@ -52,18 +52,10 @@ func TestPageAsksBeforeItReleasesAStrandedPayment(t *testing.T) {
 
 	b.view("#/pay/" + n.ID())
 	b.awaitText("main", "New payment")
-	eval[bool](b, `(window.confirm = (question) => (window.asked = question, Boolean(window.agrees)), true)`)
 	b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent("250"+kb.Enter), chromedp.Click(chromedp.CSS("#pay")))
-	b.awaitText("#confirm", "Nothing was sent.")
-	b.await(`window.asked.includes("7 coins in all")`)
+	b.awaitText("#confirm", "Nothing was sent, because earlier payments of yours, 7 coins in all")
 	if pending := n.Ledger().Pool().Len(); pending != 1 {
 		t.Fatalf("want only the stranded payment, got %d transactions", pending)
-	}
-	eval[bool](b, `window.agrees = true`)
-	b.do(chromedp.Click(chromedp.CSS("#pay")))
-	b.await(`document.querySelector(".state.pending")`)
-	if gap := n.Ledger().Pool().Gap(me); gap.Stranded != 0 {
-		t.Errorf("want the payment released, got %+v", gap)
 	}
 }
 

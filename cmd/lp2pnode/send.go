@@ -192,7 +192,8 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.loadKey(ctx, t); err != nil {
 		return s.nothingSent(ctx, err)
 	}
-	if !s.continues { // Otherwise, the nonce is known only when the transaction has been found.
+	// The nonce of a continued transaction is known only when it has been found, and the Sender refuses a payment that could release others.
+	if !s.continues && t.Amount == 0 {
 		if err := s.confirmRelease(ctx); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ export function confirmRelease({ stranded_amount: amount, next_nonce: nonce }) {
 }
 
 /**
- * Throws an error if a payment from the account could release an earlier one to the same receiver, which it may be meant to replace.
+ * Throws an error if a payment from the account could release an earlier one, which this payment or a later one may be meant to replace.
  * @param {import("./api.js").Account} account @param {string} to
  */
 export async function refuseSecondPayment({ address, stranded_amount: amount, next_nonce: nonce }, to) {
@@ -38,4 +38,6 @@ export async function refuseSecondPayment({ address, stranded_amount: amount, ne
         + `the missing nonce ${nonce}, and could be paid as well. To complete that payment, record any text.`);
     }
   }
+  throw new Error(`Nothing was sent, because earlier payments of yours, ${plural(amount, "coin")} in all, wait behind `
+    + `the missing nonce ${nonce}, and could be paid as well. To complete those payments, record any text.`);
 }
