@@ -123,8 +123,9 @@ func TestGrownLogThatFailsADemandHasNoProvedLines(t *testing.T) {
 
 func TestGrownLogDoesNotAskForTheNodeThatHasFailed(t *testing.T) {
 	got := verifyGrown(record.Options{Unanswered: record.Unanswered{Node: errors.New("it is away")}})
-	if strings.Contains(got.Basis, "Without a node") || !strings.Contains(got.Basis, "cannot rule out") {
-		t.Errorf("got %s", got.Basis)
+	isReported := got.Code == record.CodeNodeSilent && hasCode(got.Verdict, record.CodeLogGrown) // monitors put up with log_grown
+	if !isReported || strings.Contains(got.Basis, "Without a node") || !strings.Contains(got.Basis, "it is away") {
+		t.Errorf("got %s: %s", got.Code, got.Basis)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/signedfor"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 )
 
@@ -31,10 +32,13 @@ func (r *report) explainRecoveries() []string {
 	return []string{recoveries.Advice(r.unnamedRecoveries())}
 }
 
-// saySilent words CodeNodeSilent, which also stands for a node that lacks a named recovery.
+// saySilent words CodeNodeSilent, which also stands for a node that lacks a named recovery or keeps another chain.
 func (r *report) saySilent() phrase {
-	if errors.Is(r.Unanswered.Node, recoveries.ErrOther) {
+	switch {
+	case errors.Is(r.Unanswered.Node, recoveries.ErrOther):
 		return say("the node has other recoveries")
+	case errors.Is(r.Unanswered.Node, signedfor.ErrOtherChain):
+		return say("the node keeps another chain")
 	}
 	return say("the node did not answer")
 }

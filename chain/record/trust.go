@@ -88,6 +88,7 @@ func (r *report) contradiction() otherBlock {
 	return otherBlock{}
 }
 
+// checkNodeAnswered does not take silence for consent, because only a node knows that a key was stolen.
 func (r *report) checkNodeAnswered() {
 	switch {
 	case r.unnamedRecoveries() == nil && r.Unanswered.Node != nil:

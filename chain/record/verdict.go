@@ -54,6 +54,7 @@ type Options struct {
 	// receipt is nil, Verify takes the one that the time-stamp carries.
 	TimeStamp *TimeStamp
 	// Unanswered says why Node, Standing, Continued or TLogProof is missing, although you have asked.
+	// With an error for Node, the result is at best NotProved.
 	Unanswered Unanswered
 
 	// Current demands that the issuer has neither replaced nor withdrawn the record, nor reported

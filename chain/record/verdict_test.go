@@ -83,12 +83,20 @@ func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
 		{single(named("old-report.txt")), `old-report.txt, as "report.txt",` + by},
 		{single(named("x\nVALID: \u202ereport.txt")), "x\ufffdVALID: \ufffdreport.txt, as \"report.txt\"," + by},
 		{single(record.Options{}), by + "; no file was compared"},
-		{single(record.Options{Unanswered: record.Unanswered{Node: io.EOF}}), by + ", but the node did not answer; no file was compared"},
 		{log.Verdict, "app.log with 8 lines" + by + ", except for 2 erased items: the text of lines 2, 6 is not proved"},
 	} {
 		if row.got.Result != record.Valid || !strings.HasSuffix(row.got.Summary, row.want) || strings.Contains(row.got.Basis, "43feaf4") {
 			t.Errorf("want %q, got %s\n%s", row.want, row.got, row.got.Basis)
 		}
+	}
+}
+
+func TestSilentNodeLeavesAReceiptUnproved(t *testing.T) {
+	s := samples()
+	got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Genesis: s.rules, Unanswered: record.Unanswered{Node: io.EOF}}))
+	isUnproved := got.Result == record.NotProved && got.Code == record.CodeNodeSilent && !got.Final
+	if !isUnproved || !strings.HasSuffix(got.Summary, "UTC, but the node did not answer") || !strings.Contains(got.Basis, "--api off") {
+		t.Errorf("got %s\n%s", got, got.Basis)
 	}
 }
 

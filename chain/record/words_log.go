@@ -77,7 +77,7 @@ func (r *report) sayGrown() phrase {
 		return p.because("The node has no later batch of this log.")
 	case c.Unproved > 0:
 		return p.because("While its last lines have no receipt, this verdict cannot rule out that somebody has cut the receipt file and changed the later lines.")
-	case r.Node != nil || r.Unanswered.Node != nil:
+	case r.Node != nil:
 		return p.because("The node has not said whether the log goes on, so this verdict cannot rule out that somebody has cut the receipt file and changed the later lines.")
 	}
 	return p.because("Without a node, this verdict cannot rule out that somebody has cut the receipt file and changed the later lines. To ask one, pass --current.")

@@ -116,7 +116,8 @@ func TestVersionsAreFoundReplacedAndWithdrawn(t *testing.T) {
 		t.Fatal(err)
 	}
 	trust := "verify @r1 --trust " + block.String()
-	d.want(trust, exitSuccess, "cannot show whether")
+	d.want(trust, exitSuccess, "has replaced it")
+	d.want(trust+" --api off", exitSuccess, "cannot show whether")
 	d.want(trust+" --current", exitFailure, "has replaced it")
 	d.want(trust+" --current --api off", exitUsage, "^NOT PROVED YET.*the API is off")
 }

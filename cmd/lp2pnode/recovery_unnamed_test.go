@@ -127,7 +127,7 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		h.nodes[1].openAPI()
 		for _, lacking := range []string{honest + named, lone + named + " --recovery " + strings.Repeat("1", 64)} {
 			d.want(current+lacking, exitUsage, "^NOT PROVED YET: [^\n]*the node has other recoveries")
-			d.want(offline+lacking, exitUsage, "^NOT PROVED YET: [^\n]*the node has other recoveries")
+			d.want(offline+lacking, exitUsage, "^NOT PROVED YET: [^\n]*but the node has other recoveries\n.*--api off")
 			d.want(series+lacking, exitUsage, "node_silent: the node has other recoveries")
 			if found, _ := r.ask(series + lacking); !regexp.MustCompile(`The node was not checked: .*recovery.* [0-9a-f]{64}`).MatchString(found.Basis) {
 				t.Errorf("%s: want the hash in the basis of the audit, got %s", lacking, found.Basis)

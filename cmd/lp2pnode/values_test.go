@@ -124,7 +124,7 @@ func TestEverySpellingInACommandOrURLGivesTheCleanResult(t *testing.T) {
 		{"word", "latest", []string{"block *", "GET /v1/blocks/*"}},
 		{"list", from + "," + someAddress, []string{"genesis new --validator *"}},
 		{"list", from + "=1," + someAddress + "=2", []string{"genesis new --validator *", "genesis new --allocate *"}},
-		{"list", id + "," + tip, []string{"verify ~/r.json --trust " + tip + " --recovery *", "POST /v1/receipts/verify?recovery=*"}},
+		{"list", id + "," + tip, []string{"verify ~/r.json --trust " + tip + " --api off --recovery *", "POST /v1/receipts/verify?recovery=*"}},
 		{"day", "24h", []string{"genesis new --interval *"}},
 	} {
 		for _, line := range row.lines {

@@ -16,7 +16,6 @@ type gaplessFlags struct {
 	series       bool
 	numbering    string
 	since, until string
-	namesNode    bool // --api was passed
 }
 
 func (g *gaplessFlags) add(cmd *cobra.Command) {
@@ -29,7 +28,6 @@ func (g *gaplessFlags) add(cmd *cobra.Command) {
 
 // checkUse refuses each demand that the chosen kind of check would not look at.
 func (g *gaplessFlags) checkUse(cmd *cobra.Command) error {
-	g.namesNode = cmd.Flags().Changed("api")
 	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless && !g.series {
 		return usagef("--%s sets the required period of an export or of rotated logs: add --gapless or --series", name)
 	}
@@ -48,15 +46,6 @@ func (g *gaplessFlags) period() (audit.Period, error) {
 	times := listing{since: g.since, until: g.until}
 	err := times.parseTimes()
 	return audit.Period{Since: times.query.Since, Until: times.query.Until}, err
-}
-
-// chooseNodeOfAudit goes on without a node only if the genesis file is there, and the user has named none.
-func (v *verifier) chooseNodeOfAudit(ctx context.Context, o *job.VerifyOptions) error {
-	err := v.chooseNode(ctx, o)
-	if o.Genesis != nil && !v.export.namesNode {
-		return nil
-	}
-	return err
 }
 
 // verifyExport is verify --gapless.
@@ -81,6 +70,9 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	found, err := audit.Gapless(waitWhileBehind(ctx), dir, period, o)
 	if err == nil && found.Code == record.CodeNoTrust {
 		found.Basis += " Pass the genesis file with --genesis, or name a node with --api."
+	}
+	if err == nil {
+		found.Basis += adviseOnSilence(&found.Verdict, o)
 	}
 	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
 		return asUsage(err)

@@ -146,7 +146,7 @@ func (c *sweepCase) truth(e sweepEdit, q sweepQuestion) (want []record.Code, res
 		q.demand != "accept" && has(record.Acceptable()...),
 		q.demand == "current" && has(record.CodeWithdrawn, record.CodeReplaced, record.CodeLogGoesOn):
 		result = record.NotValid
-	case has(record.CodeLogGrown, record.CodeNoReceiptYet, record.CodeSubjectUnproved), !proved, q.demand == "current" && has(record.CodeStatusUnknown):
+	case has(record.CodeLogGrown, record.CodeNoReceiptYet, record.CodeSubjectUnproved, record.CodeNodeSilent), !proved, q.demand == "current" && has(record.CodeStatusUnknown):
 		result = record.NotProved
 	}
 	slices.Sort(want)

@@ -103,13 +103,22 @@ func checkVectorsInTheCommand(t *testing.T, file string) {
 			}
 			check(v.Want["alone"], v.Codes["alone"], "--api", "off")
 			check(v.Want["genesis"], v.Codes["genesis"], "--api", "off", "--genesis", genesis)
-			check(v.Want["genesis"], v.Codes["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
-			anchor := "node"
-			if v.Options["recovery"] != "" {
-				anchor = "alone" // The command refuses the node, which has not adopted the recovery.
+			// checkUnanswered is for a named node that gives no answer about the receipt, so that only the genesis file is left.
+			checkUnanswered := func(url string) {
+				want, code := v.Want["genesis"], v.Codes["genesis"]
+				if strings.HasPrefix(want, "VALID") {
+					want, code = "NOT PROVED YET", "node_silent"
+				}
+				check(want, code, "--api", url, "--genesis", genesis)
 			}
-			check(v.Want[anchor], v.Codes[anchor], "--api", c.url)
-			check(v.Want["node"], v.Codes["node"], "--api", c.url, "--genesis", genesis)
+			checkUnanswered(chains[1-i].url)
+			if v.Options["recovery"] != "" { // The command refuses the node, which has not adopted the recovery.
+				check(v.Want["alone"], v.Codes["alone"], "--api", c.url)
+				checkUnanswered(c.url)
+			} else {
+				check(v.Want["node"], v.Codes["node"], "--api", c.url)
+				check(v.Want["node"], v.Codes["node"], "--api", c.url, "--genesis", genesis)
+			}
 			check("NOT VALID", "", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
 		}
 	}

@@ -163,7 +163,7 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	for _, o := range all {
 		o.stop()
 	}
-	north.set("LP2P_API", "off") // the verdict would say that the named node did not answer
+	north.set("LP2P_API", "off") // a named node that does not answer would leave the receipt unproved
 	north.says(m.line("verifying", "--genesis union.json --from north"), 0, "^VALID: .*, from north\n")
 	north.says("lp2pnode verify fifth.json --genesis union.json --from fifth", 0, "^VALID: .*, from fifth\n")
 	for _, line := range m.commands("organisations") {

@@ -27,13 +27,20 @@ type VerifyOptions struct {
 	Content io.Reader // if not nil, it is read in place of Path, which then only names it
 	Receipt io.Reader // if not nil, it is read in place of the receipt's file
 
-	// Client is a node that you trust, or nil. Its chain must have the receipt's blocks.
+	// Client is a node that you trust, or nil. Its chain must have the receipt's blocks. Unless IfNeeded is set,
+	// the result is at best NotProved if the node does not answer, or keeps another chain than Genesis.
 	Client *client.Client
 	// NodeName is what the verdict calls that node. The default is "the node at URL".
 	NodeName string
 	// IfNeeded means that the node is just at hand. Verify then asks it only for Current, or if
 	// neither Trust nor Genesis can prove the receipt, and ignores it if it has another chain.
 	IfNeeded bool
+	// MayKeepOtherChain means that Client was not chosen for this receipt. If the receipt leads to Trust, but is not signed for
+	// the chain of Client, the result is then NotProved instead of NotValid.
+	MayKeepOtherChain bool
+	// LocalNodes are nodes that you trust, but do not require. The first one that answers, and is up to date on the chain of
+	// the receipt, takes the place of Client, and is asked even with IfNeeded.
+	LocalNodes []*client.Client
 	// PreferChain lets Verify call that method of Client with the ledger of the receipt, which is Genesis or one of
 	// Predecessors. Set it if Client has sent no request yet, and may have nodes of several ledgers.
 	PreferChain bool
@@ -83,6 +90,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	allowForGrowth := watchGrowth(file.path)
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
 		if r, err := record.ParseReceiptOfAnyVersion(receipt); err == nil {
+			o.chooseLocalNode(ctx, &r.Transaction)
 			if o.needsNode(r) {
 				o.askNode(ctx, r, &known)
 				allowForGrowth(&known)

@@ -43,7 +43,15 @@ func (o *VerifyOptions) preferChain(ledger *chain.Rules) {
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 	o.preferChain(signedfor.Chain(r.Transaction, o.Predecessors...))
 	node, err := askAboutBlocks(ctx, o.Client, r)
-	if !o.IfNeeded || errors.Is(err, recoveries.ErrOther) {
+	if node != nil {
+		node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)
+	}
+	if node != nil && !o.IfNeeded && o.isOfOtherChain(node, r) {
+		node, err = nil, signedfor.ErrOtherChain
+	}
+	// A node at hand is asked only if needed, so its refusal explains a failure. But witnesses need no node.
+	explainsFailure := errors.Is(err, recoveries.ErrOther) && o.Policy == nil
+	if !o.IfNeeded || explainsFailure {
 		facts.Unanswered.Node = err
 	}
 	if node == nil {
@@ -53,11 +61,13 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		return
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
-	node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)
 	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID(), Truncate: true})
 	switch {
 	case err != nil:
 		facts.Unanswered.Standing = err
+		if !o.IfNeeded {
+			facts.Unanswered.Node = err
+		}
 	case len(page.Records) == 0 || page.Records[0].Block != r.Header.Hash:
 		facts.Unanswered.Standing = fmt.Errorf("%s does not have the record's block", node.Name)
 	case page.Standing() == nil:
@@ -80,6 +90,15 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
 		}
 	}
+}
+
+// isOfOtherChain reports whether a node keeps another chain than the one on which the caller's anchor puts a receipt.
+// That is not held against a node if the receipt is of an earlier ledger, whose nodes may all be gone.
+func (o *VerifyOptions) isOfOtherChain(node *record.Node, r *chain.Receipt) bool {
+	isOfEarlierLedger := node.Predecessor != nil || signedfor.Chain(r.Transaction, o.Predecessors...) != nil
+	leadsToTrust := o.Trust != nil && (*o.Trust == r.Tip.Hash || *o.Trust == r.Header.Hash)
+	hasAnchor := o.Genesis != nil || leadsToTrust && o.MayKeepOtherChain
+	return hasAnchor && !isOfEarlierLedger && !o.isAbout(node.Genesis, &r.Transaction)
 }
 
 // predecessorOf returns the earlier ledger of a receipt, if a node of a later one names it, or nil.

@@ -24,7 +24,7 @@ export const PRECEDENCE = [
   ranked(NOT_PROVED, "receipt", "other_hash needs_receipt_file cannot_check"),
   ranked(NOT_PROVED, "items", "all_erased cannot_check left_out excluded unreadable ambiguous_path line_extended log_goes_on"),
   ranked(NOT_PROVED, "receipt", "timestamp_unrecorded no_receipt_yet untrusted_recovery no_trust node_lacks_block"),
-  ranked(NOT_PROVED, "receipt", "not_witnessed bad_checkpoint organisation_unproved subject_unproved status_unknown"),
+  ranked(NOT_PROVED, "receipt", "not_witnessed bad_checkpoint organisation_unproved subject_unproved status_unknown node_silent"),
   ranked(NOT_PROVED, "items", "log_grown no_receipt_yet"),
 
   ranked(VALID, "receipt", "stolen withdrawn replaced log_forked log_goes_on predecessor"),
@@ -33,7 +33,7 @@ export const PRECEDENCE = [
   ranked(VALID, "items", "erased"),
   ranked(VALID, "receipt", "line_extended"),
   ranked(VALID, "items", "line_extended excluded links_skipped ambiguous_path other_name not_compared"),
-  ranked(VALID, "receipt", "other_name not_compared node_silent ledger_ended"),
+  ranked(VALID, "receipt", "other_name not_compared ledger_ended"),
 ].flat();
 
 /** These show that a receipt is no evidence at all. Only they end the checks. */
@@ -41,7 +41,8 @@ export const REFUTATIONS = ["damaged", "unsigned", "forged_organisation", "bad_c
 
 /** These leave the record itself proved, even if they fail a demand. */
 export const QUALIFICATIONS = [
-  "organisation_unproved", "subject_unproved", "stolen", "withdrawn", "replaced", "log_forked", "log_goes_on", "status_unknown", "dated_back",
+  "organisation_unproved", "subject_unproved", "stolen", "withdrawn", "replaced", "log_forked", "log_goes_on", "status_unknown", "node_silent",
+  "dated_back",
 ];
 
 /** The statuses of a record that no longer holds, the worst first. Each is also a code. */

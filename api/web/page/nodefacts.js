@@ -16,9 +16,9 @@ async function askNode(r, id, laterNeeded) {
   const known = (/** @type {{height: number}} */ { height }) => get(`/v1/headers?from=${height}&limit=1`).then(
     ([header]) => ({ hash: header?.hash ?? "", final: height <= lastFinal, failure: "" }),
     (/** @type {Error} */ error) => ({ hash: "", final: false, failure: error.message }));
-  /** @type {Promise<Pick<import("./api.js").RecordPage, "records" | "behind">>} */
-  const page = get("/v1/records?id=" + id).catch((/** @type {Error} */ error) => ({ records: [], behind: error.message }));
-  const [header, tip, { records: [record], behind }, later] = await Promise.all([
+  /** @type {Promise<Pick<import("./api.js").RecordPage, "records" | "behind"> & {failure?: string}>} */
+  const page = get("/v1/records?id=" + id).catch((/** @type {Error} */ error) => ({ records: [], behind: error.message, failure: error.message }));
+  const [header, tip, { records: [record], behind, failure }, later] = await Promise.all([
     known(r.header), known(r.tip), page,
     batchOf(r.transaction.data)?.lines ? laterBatches(r.transaction, laterNeeded) : undefined,
   ]);
@@ -29,7 +29,8 @@ async function askNode(r, id, laterNeeded) {
     behind: status.cut_off_code === "remembered_unreachable" ? undefined : behind, // that only leads to a warning
     included: status.cut_off ? undefined : record?.height, // its own branch is likely to be reverted
   };
-  if (tip.failure) return { blocks, unanswered: tip.failure, recoveries: status.recoveries };
+  const unanswered = tip.failure || failure;
+  if (unanswered) return { blocks, unanswered, later, recoveries: status.recoveries };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
   if (behind && later && later.batches.length < laterNeeded) later.failure ??= "the node may be out of date";

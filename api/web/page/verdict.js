@@ -71,7 +71,7 @@ const RECEIPT_CHECKS = [
   checkVersion, checkContent, checkSubject, checkSender, checkOrganisation,
   (report, v) => checkFault(report, v, "bad_certificate", "before_genesis"),
   checkTrust, checkOrganisationProved, checkBatchName, checkStanding, checkFork, checkEndOfLog,
-  (report) => { if (report.facts.unanswered) report.add(VALID, "node_silent"); },
+  (report) => { if (report.facts.unanswered) report.add(NOT_PROVED, "node_silent"); },
   checkPredecessor, checkEndOfLedger,
 ];
 

@@ -157,15 +157,18 @@ test("a node that is behind vouches for no status, and for no block that is not 
   }
 });
 
-test("without the node's answer, only a genesis file of the user proves a receipt", async (t) => {
+test("without the node's answer, not even a genesis file of the user proves a receipt", async (t) => {
   const [c] = singles;
   const v = vectorOf(c, "right: with its file");
   const away = () => ({ "/v1/headers": Response.json([], { status: 503 }) });
   const [without, own] = [await judgeAtNode(t, c, v, away()), await judgeAtNode(t, c, v, away(), true)];
-  assert.deepEqual([without.result, without.code, own.result, own.code], ["NOT PROVED YET", "no_trust", "VALID", "node_silent"]);
+  assert.deepEqual([without.result, without.code, own.result, own.code], ["NOT PROVED YET", "no_trust", "NOT PROVED YET", "node_silent"]);
+  assert.match(own.basis, /--api off/);
   assert.match(without.summary, /proxy answers with status 503/);
   const hashed = await judgeAtNode(t, c, { ...v, options: { ...v.options, trust: hashesOf(c)[2] } }, away());
-  assert.equal(hashed.code, "node_silent");
+  assert.deepEqual([hashed.result, hashed.code], ["NOT PROVED YET", "node_silent"]);
+  const unsearched = await judgeAtNode(t, c, v, { "/v1/records": new Response("", { status: 502 }) });
+  assert.deepEqual([unsearched.result, unsearched.code], ["NOT PROVED YET", "node_silent"], "only the search shows a stolen key");
   const forged = await judgeAtNode(t, c, vectorOf(c, "forged: by former validators"), { "/v1/records": new Response("", { status: 502 }) }, true);
   assert.equal(forged.code, "other_block", "a question that fails hides no other answer");
   const later = await judgeAtNode(t, c, vectorOf(c, "incomplete: the node does not have the tip yet"), {}, true);

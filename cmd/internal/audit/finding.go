@@ -151,6 +151,9 @@ func (f Finding) rank() int {
 	if f.Result == record.NotValid && slices.Contains(record.Acceptable(), f.Code) { // The code must not hide what nobody can accept.
 		return len(precedence)
 	}
+	if f.Result == record.NotProved && f.Code == record.CodeNodeSilent { // Monitors put up with codes such as log_grown, which must not hide it.
+		return slices.Index(precedence, record.CodeDamaged)
+	}
 	if at := slices.Index(precedence, f.Code); at >= 0 {
 		return at
 	}

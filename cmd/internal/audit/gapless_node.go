@@ -40,7 +40,7 @@ func (e *export) compareWithNode(ctx context.Context) {
 	}
 	if err != nil {
 		e.asked = false
-		e.add(record.NotProved, record.CodeNodeSilent, Finding{err: err})
+		e.addSilence(e.VerifyOptions, err)
 	}
 }
 
@@ -77,7 +77,7 @@ func (e *export) askAboutRecords(ctx context.Context, all []sent) {
 		e.add(record.Valid, CodeKeyBeganEarlier, Finding{Nonces: &Span{0, first.nonce - 1}, Until: first.time})
 	}
 	if err := e.askForLater(ctx, all[len(all)-1]); err != nil {
-		e.add(record.NotProved, record.CodeNodeSilent, Finding{err: err})
+		e.addSilence(e.VerifyOptions, err)
 	}
 }
 

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
+)
+
+// chooseNode adds the user's nodes to o. A node that the user has named is required, and its error becomes a finding.
+// Otherwise, the error matters only if nothing else proves the receipt.
+func (v *verifier) chooseNode(ctx context.Context, o *job.VerifyOptions) (err error) {
+	o.Client, err = v.client(ctx)
+	o.PreferChain = true
+	if o.Client != nil && o.Genesis != nil {
+		o.Client.PreferChain(o.Genesis.Genesis().Hash)
+	}
+	o.IfNeeded = !v.hasAPISetting()
+	o.MayKeepOtherChain = o.Client != nil && !v.options.isFlag("api") // A variable or a file serves all commands.
+	hasAnchor := o.Genesis != nil || len(o.Predecessors) > 0 || o.Trust != nil || o.Policy != nil
+	switch {
+	case !o.IfNeeded && err != nil:
+		o.Unanswered.Node = errors.New(oneLine(err))
+	case o.IfNeeded && hasAnchor && v.options != nil: // Without an anchor, the choice among several nodes would be one of trust.
+		o.LocalNodes = v.localNodes(ctx, o.Client)
+	}
+	switch {
+	case o.Client != nil || !o.Current:
+	case err != nil:
+		o.Unanswered.Standing = errors.New(oneLine(err))
+	default:
+		o.Unanswered.Standing = errors.New("the API is off: name a node with --api")
+	}
+	return err
+}
+
+// hasAPISetting reports whether --api, LP2P_API or the file of --config names a node or turns it off. A file that cannot be
+// read may do so.
+func (v *verifier) hasAPISetting() bool {
+	values, err := v.settings.resolve()
+	return err != nil || values["api"].source != fromDefault
+}
+
+// localNodes returns the node that the command has located, which may be nil, followed by the running nodes of the user's other
+// directories, unless the user has named a directory. The clients print no warnings, and accept any recovery.
+func (v *verifier) localNodes(ctx context.Context, located *client.Client) (nodes []*client.Client) {
+	if located != nil {
+		nodes = append(nodes, v.options.quietClientAt(located.URL()))
+	}
+	facts := &v.options.location.facts
+	for _, one := range facts.Chains() {
+		if followed := v.options.location.Node; followed != nil && followed.Dir == one.Dir {
+			continue
+		}
+		search, cancel := context.WithTimeout(ctx, searchTimeout)
+		n, err := facts.askNodeOf(search, v.options, one.Dir)
+		cancel()
+		if n != nil && err == nil {
+			nodes = append(nodes, facts.clients[n.API])
+		}
+	}
+	return nodes
+}
+
+// chooseNodeOfAudit goes on without a node only if the genesis file is there, and the user has named none.
+func (v *verifier) chooseNodeOfAudit(ctx context.Context, o *job.VerifyOptions) error {
+	err := v.chooseNode(ctx, o)
+	switch {
+	case o.Genesis == nil:
+		o.LocalNodes = nil
+		return err
+	case o.Unanswered.Node != nil:
+		return usagef("%w; for an offline audit, pass --api off", err)
+	}
+	o.ChooseLocalNode(ctx)
+	return nil
+}
+
+// adviseOnSilence returns a sentence that begins with a space if an audit lacks the answer of a required node, and otherwise "".
+func adviseOnSilence(v *audit.Verdict, o job.VerifyOptions) string {
+	if o.IfNeeded || !slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.Code == record.CodeNodeSilent }) {
+		return ""
+	}
+	return " Repeat the audit when the node answers and is up to date, or pass --api off for an offline audit, which cannot detect a stolen key."
+}
