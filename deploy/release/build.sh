@@ -164,7 +164,7 @@ for target; do
 	install -m 644 deploy/release/* "$work/changelog.yaml" "$dir"
 	find "$dir" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} + # nFPM ignores SOURCE_DATE_EPOCH within a tree.
 	for package in deb rpm; do
-		(cd "$dir" && ARCH=${arch/v7/7} go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2 package -p $package -t "$OUT/$name.$package")
+		(cd "$dir" && ARCH=${arch/v7/7} go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1 package -p $package -t "$OUT/$name.$package")
 		built+=("$name.$package")
 	done
 done
