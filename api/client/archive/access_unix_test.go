@@ -55,7 +55,7 @@ func TestReceiptFilesHaveOnlyTheReadersOfAllThatTheyList(t *testing.T) {
 		{modes{"z": 0o600}, "z", 0o644},
 		{modes{".lp2pignore": 0o600}, ".*", 0o600},
 	} {
-		t.Run(fmt.Sprintf("%o %s", c.modes, c.ignore), func(t *testing.T) {
+		t.Run(fmt.Sprint(c.modes, " ", c.ignore), func(t *testing.T) {
 			files := map[string]string{"menu": "1", "staff/2026/letter": "2", "staff/2027/letter": "3", "z": "4"}
 			if c.ignore != "" {
 				files[".lp2pignore"] = c.ignore + "\n"
