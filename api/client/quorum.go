@@ -6,12 +6,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-const (
-	// voteSpread is how far apart the votes of one decision usually arrive.
-	voteSpread = time.Second
-	// missingAfter is how long the newest votes count as a sign that their validators work.
-	missingAfter = time.Minute
-)
+// voteSpread is how far apart the votes of one decision usually arrive.
+const voteSpread = time.Second
 
 // QuorumAfter is QuorumOf for the validators after a ballot.
 func (v *Validators) QuorumAfter(b chain.Ballot, peers []Peer) (online, needed uint64) {
@@ -48,9 +44,10 @@ func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, need
 	return online, chain.Quorum(next.Total())
 }
 
-// isOnline reports whether there is a sign that a validator works. newest is the last vote of any.
+// isOnline reports whether there is a sign that a validator works. newest is the last vote of any. Its age shows nothing,
+// because nobody votes on an idle chain, and a validator behind another node has no other sign.
 func (v Validator) isOnline(newest time.Time) bool {
-	behind := newest.Sub(v.LastVote)
-	votes := behind <= voteSpread && time.Since(newest) < missingAfter
-	return v.Missing == "" && (votes || v.Connected)
+	tookPart := !newest.IsZero() && newest.Sub(v.LastVote) <= voteSpread
+	hasLeftSince := v.Disconnected.After(v.LastVote)
+	return v.Missing == "" && (v.Connected || tookPart && !hasLeftSince)
 }

@@ -39,3 +39,22 @@ func TestMissingValidatorIsNotOnline(t *testing.T) {
 		t.Errorf("got %d online and %d needed, want 2 and 3", online, needed)
 	}
 }
+
+func TestValidatorBehindAHubStaysOnlineWhileTheChainIsIdle(t *testing.T) {
+	voted := time.Now().Add(-time.Hour)
+	for name, row := range map[string]struct {
+		other  Validator
+		online uint64
+	}{
+		"it took part in the last decision": {Validator{LastVote: voted}, 1},
+		"it disconnected before that":       {Validator{LastVote: voted, Disconnected: voted.Add(-time.Minute)}, 1},
+		"it has disconnected since":         {Validator{LastVote: voted, Disconnected: time.Now()}, 0},
+		"the node has seen no vote at all":  {Validator{}, 0},
+	} {
+		row.other.Address = "other"
+		v := &Validators{Validators: []Validator{row.other}}
+		if online, _ := v.QuorumOf(chain.Validators{"other": 1}, nil); online != row.online {
+			t.Errorf("%s: want %d online, got %d", name, row.online, online)
+		}
+	}
+}
