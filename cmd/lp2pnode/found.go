@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -140,6 +141,9 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 		}
 		if f.Changed("administrator") {
 			if p.keys.elsewhere, err = input.Address(*administrator); err != nil {
+				return usagef("--administrator: %w", err)
+			}
+			if err := payee.CheckSigner(p.keys.elsewhere); err != nil {
 				return usagef("--administrator: %w", err)
 			}
 		}

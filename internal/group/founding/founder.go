@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/payee"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -202,6 +203,9 @@ func (s State) admit(from chain.Address, r request) (State, answer) {
 	joined := slices.Clone(s.Members)
 	joined[at] = m
 	if err := checkMembers(joined); err != nil {
+		return s, refuse("%s", err)
+	}
+	if err := payee.CheckSigner(m.Administrator); err != nil { // A list that is stored already may have such a key.
 		return s, refuse("%s", err)
 	}
 	s.Members = joined
