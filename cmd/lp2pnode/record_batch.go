@@ -95,7 +95,11 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 			line.note("Its last lines stay NOT PROVED YET. To get VALID for the lines before them, see \"A log of a revoked key\" in lp2pnode help organisations.")
 		}
 	} else if result != nil {
-		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(o.Path)))
+		advice := r.howToFinish(o.Path)
+		if client.CodeOf(err) == client.CodeRecovery {
+			advice = "name the agreed recoveries with --recovery, or another node with --api, when you " + advice
+		}
+		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), advice))
 	}
 	return r.explainBalance(ctx, err)
 }

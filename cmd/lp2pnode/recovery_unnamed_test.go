@@ -135,6 +135,7 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		}
 		d.want("record --text refused --key files --wait"+honest+named, exitFailure, "has not adopted the recovery "+r.hash.String())
 		d.want("withdraw report --key files"+lone, exitFailure, "a recovery that you have not named, "+r.hash.String())
+		d.want("record @app.log --lines --key log --receipt @kept.jsonl"+lone, exitFailure, "To get them, name the agreed recoveries with --recovery")
 		d.want("verify --html"+lone, exitUsage, "a recovery that you have not named")
 		d.want("verify --html --predecessor @genesis.json --recovery "+strings.Repeat("1", 64)+lone, exitUsage, "a recovery that you have not named")
 		d.want("verify --html"+lone+named, exitSuccess, "<html")
