@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -222,6 +224,7 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 		return usagef("chain %s has no validators: pass --data-dir with the directory of your node, or --genesis with the genesis file of your chain for a new one", o.node.Params.ChainID)
 	}
 	isReopened := false
+	var adopted []string // A command refuses the node unless it names all of them.
 	err = c.editDirectory(node.Create, func(d *node.Directory) error {
 		a, err := recovery.Prepare(d, f, time.Now())
 		if err != nil {
@@ -234,7 +237,13 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 		if err := confirmReopening(ctx, c, a, d.Ledger().Final().Height); err != nil {
 			return err
 		}
-		return a.Apply()
+		if err := a.Apply(); err != nil {
+			return err
+		}
+		for _, hash := range recoveries.Adopted(d.Ledger().Rules()) {
+			adopted = append(adopted, hash.String())
+		}
+		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -242,7 +251,7 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 	c.out.printf("adopted recovery %s: %s\nStart the node again. If it is a validator that has lost its disk, and this recovery was created after that loss, first run lp2pnode validator resume.\n", f.Hash(), recoveryText(f))
 	if isReopened {
 		c.out.printf("In a permissioned network, the stolen node keys may still be members. Before you record anything, remove each of them:\n\n"+
-			"    lp2pnode expel ADDRESS --recovery %s\n", f.Hash())
+			"    lp2pnode expel ADDRESS --recovery %s\n", strings.Join(adopted, ","))
 	}
 	if f.ReplacesBlocks() {
 		c.out.printf("Receipts that lead to a block after block %d are out of date: get new ones with lp2pnode receipt ID.\n"+

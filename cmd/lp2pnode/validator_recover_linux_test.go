@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/ending/endingtest"
+	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 	"github.com/lp2pnode/lp2pnode/internal/termtest"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -54,4 +55,11 @@ func TestLedgerIsReopenedInATerminalOnlyAfterAYes(t *testing.T) {
 	}
 	// Adopting the file again reopens nothing, so it gives neither a warning nor advice about receipts.
 	d.want("validator recover @file", exitSuccess, `^adopted recovery [^\n]*\nStart the node again[^\n]*\n$`)
+
+	n = nodetest.Start(t, cfg)
+	earlier := recoveries.Adopted(n.Ledger().Rules())
+	endingtest.End(t, n.Node)
+	n.Stop()
+	d.want("validator recover --reopen --validator "+string(own)+" --out @second", exitSuccess, "wrote")
+	d.want("validator recover @second", exitSuccess, "expel ADDRESS --recovery "+earlier[0].String()+",[0-9a-f]{64}\n")
 }
