@@ -32,13 +32,15 @@ func (r *report) explainRecoveries() []string {
 	return []string{recoveries.Advice(r.unnamedRecoveries())}
 }
 
-// saySilent words CodeNodeSilent, which also stands for a node that lacks a named recovery or keeps another chain.
+// saySilent words CodeNodeSilent, which also stands for a node that denies access, lacks a named recovery or keeps another chain.
 func (r *report) saySilent() phrase {
 	switch {
 	case errors.Is(r.Unanswered.Node, recoveries.ErrOther):
 		return say("the node has other recoveries")
 	case errors.Is(r.Unanswered.Node, signedfor.ErrOtherChain):
 		return say("the node keeps another chain")
+	case errors.As(r.Unanswered.Node, new(DeniedError)):
+		return say("the node requires a valid token or password")
 	}
 	return say("the node did not answer")
 }

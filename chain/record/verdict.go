@@ -109,6 +109,12 @@ type Node struct {
 // Unanswered has the errors of questions to a node, and that of reading the checkpoints.
 type Unanswered struct{ Node, Standing, Continued, Checkpoints error }
 
+// DeniedError marks Unanswered.Node as the refusal of a missing or wrong token or password.
+type DeniedError struct{ Err error }
+
+func (e DeniedError) Error() string { return e.Err.Error() }
+func (e DeniedError) Unwrap() error { return e.Err }
+
 // Verdict says what a receipt proves. Summary and Basis are for people, and their words may change.
 type Verdict struct {
 	Result  Result

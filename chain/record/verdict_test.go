@@ -100,6 +100,16 @@ func TestSilentNodeLeavesAReceiptUnproved(t *testing.T) {
 	}
 }
 
+func TestVerdictDoesNotAdviseAskingANodeThatWasAsked(t *testing.T) {
+	b := newBranch(params("union", "authority"), 3, sender, records...)
+	for why, want := range map[error]string{io.EOF: "did not answer", record.DeniedError{Err: io.EOF}: "requires a valid token or password"} {
+		got := record.Verify(b.receipt(0, 3, 1, 2, 3).Canonical(), record.Options{Genesis: b.rules, Unanswered: record.Unanswered{Node: why}})
+		if !strings.Contains(got.Summary, "but the node "+want) || strings.Contains(got.Basis, "--current") {
+			t.Errorf("%#v: got %s\n%s", why, got, got.Basis)
+		}
+	}
+}
+
 func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 	for _, consensus := range []string{"authority", "pow"} {
 		b := newBranch(params("union", consensus), 3, sender, "a text")

@@ -200,7 +200,7 @@ func (r *report) whyUnknown() string {
 	switch {
 	case why != nil:
 		return fmt.Sprintf("%s Here %v.", text, why)
-	case r.Node == nil && !r.Current:
+	case r.Node == nil && r.Unanswered.Node == nil && !r.Current:
 		return text + " To ask one, pass --current."
 	}
 	return text

@@ -241,7 +241,9 @@ func (o *options) clientOfDirectory(ctx context.Context, address string) (*clien
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	api := o.quietClientAt(address) // It sends a token only after status 401.
-	status, err := o.awaitStatus(ctx, api)
+	stop := o.warnings.explainWait(ctx, api)
+	status, err := o.location.facts.askStatus(ctx, api)
+	stop()
 	if err != nil {
 		return o.clientAt(address), nil // The command itself reports a node that does not answer, or waits for it.
 	}

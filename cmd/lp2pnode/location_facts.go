@@ -24,6 +24,17 @@ type machineFacts struct {
 	clients   map[string]*client.Client // by the API of each node in Facts
 	errChoice error                     // why the choice cannot be read
 	errSilent error                     // why Answer is Silence
+	timedOut  []string                  // the API of each node that has not answered in time
+}
+
+// askStatus is localStatus, and notes a node that does not answer in time, so that a command which can do without it waits only once.
+func (f *machineFacts) askStatus(ctx context.Context, api *client.Client) (*client.Status, error) {
+	hadTime := ctx.Err() == nil // Several nodes may share one deadline.
+	status, err := localStatus(ctx, api)
+	if hadTime && client.CodeOf(err) == client.CodeTimeout {
+		f.timedOut = append(f.timedOut, api.URL())
+	}
+	return status, err
 }
 
 // target is the chain that found or join brings.
@@ -165,7 +176,7 @@ func (f *machineFacts) askNodeOf(ctx context.Context, o *options, dir string) (*
 	}
 	api := o.quietClientAt(holder.API)
 	api.UseLocalToken(dir)
-	status, err := api.Status(ctx)
+	status, err := f.askStatus(ctx, api)
 	if err == nil {
 		if !status.Started.Equal(holder.Started) { // a crash leaves the file behind
 			return nil, nil
@@ -181,7 +192,7 @@ func (f *machineFacts) askNodeOf(ctx context.Context, o *options, dir string) (*
 // askAddress describes what answers at the API address. A node in a container reports a path that means
 // something else here, so the time of its start has to match the directory.
 func (f *machineFacts) askAddress(ctx context.Context, api *client.Client) {
-	status, err := localStatus(ctx, api)
+	status, err := f.askStatus(ctx, api)
 	switch {
 	case client.CodeOf(err) == client.CodeTimeout:
 		f.Answer = locate.Silence

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 )
 
@@ -46,14 +49,18 @@ func (v *verifier) hasAPISetting() bool {
 }
 
 // localNodes returns the node that the command has located, which may be nil, followed by the running nodes of the user's other
-// directories, unless the user has named a directory. The clients print no warnings, and accept any recovery.
+// directories, unless the user has named a directory. It leaves out nodes that have timed out already. The clients print no warnings,
+// and accept any recovery.
 func (v *verifier) localNodes(ctx context.Context, located *client.Client) (nodes []*client.Client) {
-	if located != nil {
+	facts := &v.options.location.facts
+	if located != nil && !slices.Contains(facts.timedOut, located.URL()) {
 		nodes = append(nodes, v.options.quietClientAt(located.URL()))
 	}
-	facts := &v.options.location.facts
 	for _, one := range facts.Chains() {
 		if followed := v.options.location.Node; followed != nil && followed.Dir == one.Dir {
+			continue
+		}
+		if holder, err := store.ReadHolder(vfs.Default, one.Dir); err != nil || slices.Contains(facts.timedOut, holder.API) {
 			continue
 		}
 		search, cancel := context.WithTimeout(ctx, searchTimeout)

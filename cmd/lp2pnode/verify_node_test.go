@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,12 +9,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -30,6 +35,8 @@ func TestNamedNodeWithoutAnAnswerLeavesAVerdictUnproved(t *testing.T) {
 	export := filepath.Dir(verifyInput(t, []byte(text)))
 	config := filepath.Join(d.dir, "node.toml")
 	write(t, config, fmt.Sprintf("api = %q\n", refusing.URL))
+	off := filepath.Join(d.dir, "off.toml")
+	write(t, off, `api = ""`)
 	stopped := "LP2P_DATA_DIR=" + filepath.Join(d.dir, "stopped")
 	for _, line := range []string{
 		"verify " + example + "report.json --genesis " + example + "genesis.json",
@@ -50,8 +57,12 @@ func TestNamedNodeWithoutAnAnswerLeavesAVerdictUnproved(t *testing.T) {
 		}
 		d.env = []string{"HOME=" + d.dir, stopped}
 		d.want(line, exitSuccess, "^VALID")
+		d.want(line+" --api=", exitUsage, "^lp2pnode: --api is empty")
+		d.want(line+" --config "+off, exitSuccess, "^VALID")
 		d.want(line+" --config "+config+" --api off", exitSuccess, "^VALID")
 	}
+	d.want("verify "+example+"report.json --genesis "+example+"genesis.json --api "+refusing.URL, exitUsage,
+		"^NOT PROVED YET: [^\n]*but the node requires a valid token or password\n")
 }
 
 func TestOwnNodeIsAskedBesideATrustAnchor(t *testing.T) {
@@ -91,4 +102,43 @@ func TestOwnNodeIsAskedBesideATrustAnchor(t *testing.T) {
 	other.want(verify, exitUsage, "^NOT PROVED YET: [^\n]*the node keeps another chain\n.*--api off")
 	server.Close()
 	d.want(verify+own, exitSuccess, "^VALID: [^:]*v1 was on record.*cannot show whether")
+}
+
+func TestNodeThatHasTimedOutIsNotAskedAgain(t *testing.T) {
+	d, usual := newHome(t)
+	server := d.serveUnion(usual+"-union", keys.Generate())
+	o, err := parse(t, []string{"HOME=" + d.dir}).options("data-dir")
+	if err != nil {
+		t.Fatal(err)
+	}
+	facts := &o.location.facts
+	facts.clients = map[string]*client.Client{}
+	facts.addDirectories(o.env, usual)
+	v := &verifier{cli: &cli{options: o}}
+	located := client.New(server.URL)
+	ask := func(timeout time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			hanging := client.New(server.URL)
+			hanging.HTTP.Transport = hangingTransport{}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			facts.askAddress(ctx, hanging)
+		})
+	}
+	ask(0) // Another node has used up the time.
+	if got := v.localNodes(t.Context(), located); len(got) != 2 {
+		t.Errorf("want the node at its address and by its directory, got %d nodes", len(got))
+	}
+	ask(searchTimeout)
+	if got := v.localNodes(t.Context(), located); len(got) > 0 {
+		t.Errorf("want no node after the timeout, got %d", len(got))
+	}
+}
+
+// hangingTransport answers no request.
+type hangingTransport struct{}
+
+func (hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	<-r.Context().Done()
+	return nil, r.Context().Err()
 }

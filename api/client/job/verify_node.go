@@ -52,7 +52,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	// A node at hand is asked only if needed, so its refusal explains a failure. But witnesses need no node.
 	explainsFailure := errors.Is(err, recoveries.ErrOther) && o.Policy == nil
 	if !o.IfNeeded || explainsFailure {
-		facts.Unanswered.Node = err
+		facts.Unanswered.Node = markDenied(err)
 	}
 	if node == nil {
 		if o.Current || o.Trust != nil || o.demandsName(r) {
@@ -66,7 +66,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	case err != nil:
 		facts.Unanswered.Standing = err
 		if !o.IfNeeded {
-			facts.Unanswered.Node = err
+			facts.Unanswered.Node = markDenied(err)
 		}
 	case len(page.Records) == 0 || page.Records[0].Block != r.Header.Hash:
 		facts.Unanswered.Standing = fmt.Errorf("%s does not have the record's block", node.Name)
@@ -90,6 +90,15 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
 		}
 	}
+}
+
+// markDenied lets a verdict tell a node that refuses the client's credentials from one that is silent.
+func markDenied(err error) error {
+	switch client.CodeOf(err) {
+	case client.CodeTokenNeeded, client.CodeTokenInvalid, client.CodeUnauthorized:
+		return record.DeniedError{Err: err}
+	}
+	return err
 }
 
 // isOfOtherChain reports whether a node keeps another chain than the one on which the caller's anchor puts a receipt.
