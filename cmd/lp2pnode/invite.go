@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/group/invite"
 	"github.com/lp2pnode/lp2pnode/internal/group/joining"
+	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
 func newInvite(c *cli) *cobra.Command {
@@ -150,6 +151,9 @@ operators pass to lp2pnode approve.`,
 		Example: "  lp2pnode join 192.168.1.5\n  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
 	p.withFlags(cmd, func(ctx context.Context, args []string) error {
+		if strings.HasPrefix(input.Token(args[0]), "lp2pnodejoinlp2p") {
+			return usagef("this is a whole command, and not only its invitation: run that command, or pass only the word after join")
+		}
 		if isPeerAddress(args[0]) {
 			return p.joinAddress(ctx, cmd, args[0])
 		}

@@ -38,6 +38,7 @@ func TestOnlyTheArgumentOfJoinIsHidden(t *testing.T) {
 func TestJoinReadsItsArgumentFromStandardInput(t *testing.T) {
 	for _, row := range []struct{ line, input, want string }{
 		{"join", "", "ADDRESS|INVITATION is missing"},
+		{"join --api off", "    lp2pnode join lp2pf1example --organisation NAME\n", "this is a whole command"},
 		{"join --confirm " + strings.Repeat("ab", 32) + " --api off", "127.0.0.1:1\r\n", "--confirm needs an invitation instead of an address"},
 		{"join - --rules 1 --api off", "127.0.0.1:1", "--rules needs an invitation instead of an address"},
 	} {
