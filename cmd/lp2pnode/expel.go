@@ -77,11 +77,12 @@ func adviseOnPlan(err error) error {
 // expulsion is one operator's part in a departure.
 type expulsion struct {
 	*sender
-	self   chain.Address // of the node
-	group  departure.Group
-	plan   departure.Plan
-	result expelled
-	text   strings.Builder
+	self     chain.Address // of the node
+	hasEnded bool          // the ledger
+	group    departure.Group
+	plan     departure.Plan
+	result   expelled
+	text     strings.Builder
 }
 
 // expelled is the JSON of expel.
@@ -107,6 +108,7 @@ func (e *expulsion) read(ctx context.Context) error {
 		return err
 	}
 	e.self = chain.Address(status.PeerID)
+	e.hasEnded = status.Ended != nil
 	return e.refresh(ctx)
 }
 
@@ -159,7 +161,7 @@ func (e *expulsion) run(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	if e.plan.LeavesNoTolerance(e.group) {
+	if !e.hasEnded && e.plan.LeavesNoTolerance(e.group) {
 		fmt.Fprintln(e.keys.err, "warning: the remaining validators tolerate no failure: finality can stop while a single one is offline")
 	}
 	if err := e.scheduleRemoval(ctx); err != nil {

@@ -63,10 +63,14 @@ func (s *sender) confirmOrder(ctx context.Context, t chain.Transaction, warning 
 	if b == ballot.ValidatorPlaceholder(s.key.Address()) {
 		return nil // Nobody seconds the withdrawal of a vote, so it changes no validator.
 	}
-	if !s.keys.canAsk() && !s.isVoteToEnd(ctx, b) {
-		return errLosesQuorum(warning)
+	hint := quorumHint
+	if addsPower := b.Power > 0 || t.Amount > 0; addsPower {
+		hint += " (in a permissioned network, a new node first needs lp2pnode member add)"
 	}
-	return s.keys.warnAndAsk(ctx, warning.Error()+quorumHint, "Send it anyway?")
+	if !s.keys.canAsk() && !s.isVoteToEnd(ctx, b) {
+		return errLosesQuorum(warning, hint)
+	}
+	return s.keys.warnAndAsk(ctx, warning.Error()+hint, "Send it anyway?")
 }
 
 // isVoteToEnd reports whether a ballot is meant to lose the quorum. The removal of a validator is not, even if it leaves the
@@ -87,16 +91,16 @@ func (s *sender) checkLaterOrder(ctx context.Context, from chain.Address, data s
 	}
 	warning, err := job.CheckOrder(ctx, s.node, s.rules, chain.Transaction{From: from, To: chain.SystemAddress, Data: data})
 	if warning != nil && warning.Code == job.CodeNoQuorum {
-		return errLosesQuorum(warning)
+		return errLosesQuorum(warning, quorumHint)
 	}
 	return err
 }
 
 // quorumHint follows the warning job.CodeNoQuorum.
-const quorumHint = "; see lp2pnode validator list (in a permissioned network, a new node first needs lp2pnode member add)"
+const quorumHint = "; see lp2pnode validator list"
 
-func errLosesQuorum(warning *job.Error) error {
-	return fmt.Errorf("nothing was sent, because %w%s, or confirm the change on a terminal", warning, quorumHint)
+func errLosesQuorum(warning *job.Error, hint string) error {
+	return fmt.Errorf("nothing was sent, because %w%s, or confirm the change on a terminal", warning, hint)
 }
 
 // confirmSeat warns if an order leaves its sender with a bond but without a seat. On a terminal, it asks.

@@ -8,6 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
+	"github.com/lp2pnode/lp2pnode/internal/ending/endingtest"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -53,6 +54,7 @@ func TestScriptCannotLoseTheQuorumOrAddAKeylessValidator(t *testing.T) {
 	send := "send " + string(chain.SystemAddress) + " 0 --key own --text "
 	d.want("key import own "+filepath.Join(environment(d.env).get("LP2P_DATA_DIR"), "node.key")+" --no-passphrase", exitSuccess, "")
 	d.want("validator propose "+string(absent), exitFailure, refusedForQuorum)
+	d.want("validator propose "+string(absent), exitFailure, "first needs lp2pnode member add")
 	d.want(send+chain.ProposeOrder(absent, 1), exitFailure, refusedForQuorum)
 	for _, line := range []string{
 		"validator propose " + string(keyless),
@@ -74,7 +76,7 @@ func TestScriptDoesNotEndALedgerByRemovingAValidator(t *testing.T) {
 	d := newDeskWithOwnKey(t, func(p *chain.Params, own chain.Address) {
 		p.Validators = chain.Validators{own: 2, other: 1, ending.Address: 1}
 	})
-	d.want("validator propose "+string(other)+" --power 0", exitFailure, "nothing was sent, because this change would lose the quorum")
+	d.want("validator propose "+string(other)+" --power 0", exitFailure, "nothing was sent, because this change would lose the quorum.*validator list, or confirm")
 	d.wantEmptyPool()
 }
 
@@ -85,7 +87,28 @@ func TestExpulsionThatLosesTheQuorumTakesNoStep(t *testing.T) {
 		p.Organisations = map[string]chain.Address{"north": keys.Generate().Address(), "south": keys.Generate().Address()}
 	})
 	d.want("expel north --node "+string(north), exitFailure, refusedForQuorum)
+	d.want("expel north --node "+string(north), exitFailure, "validator list, or confirm")
 	d.wantEmptyPool()
+}
+
+func TestExpulsionFromAnEndedLedgerDoesNotWarnOfFinality(t *testing.T) {
+	cfg := endingtest.Config()
+	cfg.NodeSigner = nil
+	cfg.FS, cfg.DataDir = node.DefaultConfig().FS, t.TempDir()
+	own, err := node.Address(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Params.Validators = chain.Validators{own: 1}
+	server := httptest.NewUnstartedServer(nil)
+	cfg.APIURL = "http://" + server.Listener.Addr().String()
+	n := nodetest.Start(t, cfg)
+	server.Config.Handler = api.New(n.Node, api.Config{Token: n.APIToken()})
+	server.Start()
+	defer server.Close()
+	endingtest.End(t, n.Node)
+	d := &desk{t: t, env: []string{"LP2P_API=" + server.URL, "LP2P_DATA_DIR=" + cfg.DataDir}, dir: t.TempDir()}
+	d.want("expel "+string(own), exitFailure, "^lp2pnode: [^\n]*ended")
 }
 
 func TestScriptBondsALargeAmountOnItsOwnNode(t *testing.T) {
