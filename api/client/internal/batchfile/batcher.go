@@ -52,7 +52,7 @@ type Batcher struct {
 	loss     lossWatch
 	running  sync.WaitGroup
 	synced   uint64    // grows with each leaf
-	moved    time.Time // when a batch last got its receipt, or none waited
+	moved    time.Time // when a batch last got its receipt or failed, or none waited
 	reported time.Time // when Delay was called; zero after a success
 }
 
@@ -247,6 +247,7 @@ func (b *Batcher) handle(why error) error {
 	if errors.Is(why, safefile.ErrExists) || b.input == nil && !b.Follow && (!client.MayPass(why) || time.Since(b.endedAt) > Patience) {
 		return why
 	}
+	b.moved = time.Now() // The failure explains the wait, so checkStall must not use up the next report with a guess.
 	b.report(why)
 	return nil
 }
