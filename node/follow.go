@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
@@ -29,7 +30,8 @@ import (
 // of the loop may be slow and may call the node, because it holds no lock.
 //
 // Unless you leave the loop, it ends with an error: when ctx ends, when the node is closed, or when a block cannot be read.
-// The error matches [ledger.ErrUnknownCursor] if the node lacks the cursor's block, as it may after a rollback or a restore.
+// If the node lacks the cursor's block, as it may during a repair or after a rollback, Follow waits while the node is
+// catching up or has yet to reach its peers. After that, the error matches [ledger.ErrUnknownCursor].
 func (n *Node) Follow(ctx context.Context, after chain.Cursor) iter.Seq2[chain.Step, error] {
 	if after == (chain.Cursor{}) {
 		after = n.Rules().Genesis().Cursor()
@@ -51,7 +53,7 @@ func (n *Node) Follow(ctx context.Context, after chain.Cursor) iter.Seq2[chain.S
 
 // awaitStep returns the first step after a cursor.
 func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, error) {
-	for {
+	for hasWaited := false; ; {
 		changed := n.ledger.Changed() // This comes before the read, so that no change is missed.
 		select {
 		case <-ctx.Done():
@@ -62,7 +64,12 @@ func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, erro
 		}
 		steps, _, err := n.ledger.Since(at, 1) // A block may have 8 MiB.
 		if errors.Is(err, ledger.ErrUnknownCursor) {
-			err = fmt.Errorf("%w; wait until the node has caught up, or begin again with the zero cursor", err)
+			if !hasWaited {
+				n.awaitCursor(ctx, at)
+				hasWaited = true
+				continue
+			}
+			err = fmt.Errorf("%w; begin again with the zero cursor", err)
 		}
 		if err != nil {
 			return chain.Step{}, fmt.Errorf("follow the chain after block %d (%s): %w", at.Height, at.Hash, err)
@@ -76,4 +83,33 @@ func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, erro
 		case <-n.closing:
 		}
 	}
+}
+
+// awaitCursor waits while a peer may bring the block of a cursor. A lone node is behind for ever, so it waits only as long
+// as its miner would: a few seconds for the LAN, and a minute for the peers of its last run.
+func (n *Node) awaitCursor(ctx context.Context, at chain.Cursor) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-n.closing:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	n.log.Info("waiting for the block at which the program goes on", "height", at.Height, "hash", at.Hash)
+	began := time.Now()
+	lastReason := began // The last blocks arrive when the node no longer counts as behind.
+
+	_ = n.ledger.AwaitCursor(ctx, at, func() bool { // The caller reads again, and gets the same error.
+		code, _ := n.Behind(ctx)
+		hasReason := code != ""
+		if len(n.net.Nodes()) == 0 && !n.connector.HasEntries() && n.Refetching() == "" {
+			hasReason = n.connector.HasPeers() && time.Since(began) < savedPeersWait
+		}
+		if hasReason {
+			lastReason = time.Now()
+		}
+		return time.Since(lastReason) < lanSearch
+	})
 }

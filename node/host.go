@@ -1,19 +1,17 @@
 package node
 
-import "github.com/libp2p/go-libp2p/core/host"
+import (
+	"context"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
 
 // Host returns the node's libp2p host, on which your program can serve and open streams of its own protocols. You can
-// set handlers before Run, and dial once the node is [Node.Ready].
-//
-// For topics of your own, start a second GossipSub under a protocol id of your own, and avoid the names of the node's
-// topics: blocks, transactions and finality. Only peers that do the same relay your messages, and the node does not
-// search for such peers, so name one in [Config.Bootstrap].
-//
-//	gossip, err := pubsub.NewGossipSub(ctx, n.Host(), pubsub.WithGossipSubProtocols(
-//		[]protocol.ID{"/chat/meshsub/1.2.0"},
-//		func(f pubsub.GossipSubFeature, _ protocol.ID) bool {
-//			return pubsub.GossipSubDefaultFeatures(f, pubsub.GossipSubID_v12)
-//		}))
+// set handlers before Run, and dial once the node is [Node.Ready]. For topics of your own, call [Node.GossipSub].
 //
 // The node's bans and member list apply to all connections, and the node disconnects a peer that is neither a node of
 // its chain, a reader nor a guest. Your protocols together may have 16 streams in each direction with a peer, so that
@@ -31,3 +29,13 @@ import "github.com/libp2p/go-libp2p/core/host"
 //   - Read or close each subscription to the EventBus, or it stalls libp2p, and with it the gossip and Node.Close.
 //   - Do not close or reconfigure the host's Network, Peerstore or ConnManager, and open streams only through the host.
 func (n *Node) Host() host.Host { return n.programHost }
+
+// GossipSub starts a GossipSub for your program's topics on [Node.Host], which runs until ctx ends. Unlike one that you
+// start yourself, it keeps the subscriptions of a peer that returns before its old connection has ended.
+//
+// id is a protocol id of your own, such as "/chat/meshsub/1.2.0". Avoid the names of the node's topics: blocks,
+// transactions and finality. Only peers with the same id relay your messages, and the node does not search for such
+// peers, so name one in [Config.Bootstrap].
+func (n *Node) GossipSub(ctx context.Context, id protocol.ID, options ...pubsub.Option) (*pubsub.PubSub, error) {
+	return p2p.NewProgramGossip(ctx, n.programHost, id, options...)
+}

@@ -121,7 +121,7 @@ func TestMistakesOfAProgramFailAndLeaveTheNodeIntact(t *testing.T) {
 	requirePanic := func(what string, mistake func()) {
 		t.Helper()
 		defer func() {
-			if got := fmt.Sprint(recover()); !strings.Contains(got, "WithGossipSubProtocols") {
+			if got := fmt.Sprint(recover()); !strings.Contains(got, "Node.GossipSub") {
 				t.Errorf("%s: want a panic with the remedy, got %s", what, got)
 			}
 		}()

@@ -1,12 +1,17 @@
 package p2p
 
 import (
+	"context"
+	"maps"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
 // A peer that lost its power can be back before its old connection ends. When that connection then
@@ -25,36 +30,28 @@ type subscriptions struct {
 // maxReopenPause limits the pause before the next stream to a peer that ends each one at once.
 const maxReopenPause = 30 * time.Second
 
-// repeatSubscriptions notes the subscriptions in an RPC, and adds those that GossipSub has forgotten.
-func (g *gossip) repeatSubscriptions(from peer.ID, rpc *pubsub.RPC) {
-	r := g.n.remote(from)
-	if r == nil {
-		return
-	}
-	s := &r.subscriptions
+// repeat notes those subscriptions in an RPC that are worth keeping, and adds those that GossipSub has forgotten.
+func (s *subscriptions) repeat(rpc *pubsub.RPC, keeps func(topic string) bool) {
 	if s.topics == nil {
 		s.topics = map[string]bool{}
 	}
 	for _, sub := range rpc.Subscriptions {
-		if g.topics[sub.GetTopicid()] != nil {
-			s.topics[sub.GetTopicid()] = sub.GetSubscribe()
+		if name := sub.GetTopicid(); !sub.GetSubscribe() {
+			delete(s.topics, name)
+		} else if keeps(name) {
+			s.topics[name] = true
 		}
 	}
 	if s.forgotten {
-		s.forgotten, rpc.Subscriptions = false, nil
-		for name, on := range s.topics {
-			rpc.Subscriptions = append(rpc.Subscriptions, &pb.RPC_SubOpts{Topicid: &name, Subscribe: &on})
+		s.forgotten = false
+		for name := range s.topics {
+			rpc.Subscriptions = append(rpc.Subscriptions, &pb.RPC_SubOpts{Topicid: &name, Subscribe: new(true)})
 		}
 	}
 }
 
-// streamClosed is called when GossipSub has lost its stream to a peer.
-func (g *gossip) streamClosed(id peer.ID) {
-	r := g.n.remote(id)
-	if r == nil {
-		return
-	}
-	s := &r.subscriptions
+// streamClosed is called when GossipSub has lost its stream to the peer. It calls reopen after a pause.
+func (s *subscriptions) streamClosed(reopen func()) {
 	s.forgotten = true
 	switch lasted := time.Since(s.reopens); {
 	case lasted < 0:
@@ -65,23 +62,70 @@ func (g *gossip) streamClosed(id peer.ID) {
 		s.pause = retryDelay
 	}
 	s.reopens = time.Now().Add(s.pause)
-	time.AfterFunc(s.pause, func() {
-		r.hasGossip.Store(false)
-		if g.n.remote(id) != nil {
-			r.ensureGossip()
-		}
-	})
+	time.AfterFunc(s.pause, reopen)
 }
 
 // ensureGossip makes GossipSub open its stream to a peer. By itself, GossipSub tries that only once,
 // and only after libp2p's identify has succeeded.
 func (r *remote) ensureGossip() {
-	if r.hasGossip.Load() || r.lacksGossip() {
-		return
+	if !r.hasGossip.Load() && !r.lacksGossip() {
+		openGossip(r.n.host, r.ID, gossipProtocols...)
 	}
-	// After this event, GossipSub opens a stream unless it has one.
-	if emitter, err := r.n.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated)); err == nil {
-		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: r.ID, Added: gossipProtocols})
+}
+
+// openGossip emits the event after which the GossipSub with these protocols opens a stream to a peer, unless it has one.
+func openGossip(h host.Host, id peer.ID, protocols ...protocol.ID) {
+	if emitter, err := h.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated)); err == nil {
+		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: id, Added: protocols})
 		_ = emitter.Close()
 	}
+}
+
+// NewProgramGossip starts a GossipSub beside the node's, with the same repair. See node.Node.GossipSub.
+func NewProgramGossip(ctx context.Context, h host.Host, id protocol.ID, options ...pubsub.Option) (*pubsub.PubSub, error) {
+	hasFeature := func(f pubsub.GossipSubFeature, _ protocol.ID) bool {
+		return pubsub.GossipSubDefaultFeatures(f, pubsub.GossipSubID_v12)
+	}
+	return pubsub.NewGossipSub(ctx, h, append([]pubsub.Option{
+		pubsub.WithGossipSubProtocols([]protocol.ID{id}, hasFeature),
+		pubsub.WithRawTracer(programTracer{host: h, protocol: id, peers: map[peer.ID]*subscriptions{}}),
+	}, options...)...)
+}
+
+// A peer of a program can make the node remember only so many topics, with names of so many bytes.
+const maxProgramTopics, maxTopicBytes = 256, 256
+
+// programTracer repairs the GossipSub of a program. It is no inspector, because the program's own would replace it.
+type programTracer struct {
+	silentTracer
+	host     host.Host
+	protocol protocol.ID
+	peers    map[peer.ID]*subscriptions // only for GossipSub's goroutine
+}
+
+func (t programTracer) hasLeft(id peer.ID, _ *subscriptions) bool {
+	return t.host.Network().Connectedness(id) != network.Connected
+}
+
+func (t programTracer) of(id peer.ID) *subscriptions {
+	if t.peers[id] == nil {
+		maps.DeleteFunc(t.peers, t.hasLeft)
+		t.peers[id] = &subscriptions{}
+	}
+	return t.peers[id]
+}
+
+// RecvRPC is called before GossipSub reads the subscriptions of an RPC.
+func (t programTracer) RecvRPC(rpc *pubsub.RPC) {
+	s := t.of(rpc.From())
+	s.repeat(rpc, func(name string) bool { return len(s.topics) < maxProgramTopics && len(name) <= maxTopicBytes })
+}
+
+// OnClosedOutboundStream is called when GossipSub has forgotten the topics of a peer.
+func (t programTracer) OnClosedOutboundStream(id peer.ID) {
+	if t.hasLeft(id, nil) {
+		delete(t.peers, id)
+		return
+	}
+	t.of(id).streamClosed(func() { openGossip(t.host, id, t.protocol) })
 }

@@ -12,7 +12,10 @@ import (
 )
 
 // tracer gets events of GossipSub that validators do not see.
-type tracer struct{ g *gossip }
+type tracer struct {
+	silentTracer
+	g *gossip
+}
 
 // Graft exchanges statuses with a new peer of the mesh, because neither side has sent the
 // other the blocks that were published just before.
@@ -54,7 +57,14 @@ func (t tracer) OnNewOutboundStream(id peer.ID, _ protocol.ID) {
 
 // OnClosedOutboundStream removes a peer that has disconnected from the mesh.
 func (t tracer) OnClosedOutboundStream(id peer.ID) {
-	t.g.streamClosed(id)
+	if r := t.g.n.remote(id); r != nil {
+		r.subscriptions.streamClosed(func() {
+			r.hasGossip.Store(false)
+			if t.g.n.remote(id) != nil {
+				r.ensureGossip()
+			}
+		})
+	}
 	for name := range t.g.topics { // GossipSub protects the peers of a mesh from pruning, and does not undo that when they leave.
 		t.g.n.host.ConnManager().Unprotect(id, "pubsub:"+name)
 	}
@@ -109,12 +119,22 @@ func (t tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
 	}
 }
 
-// The rest of pubsub.RawTracer is not needed.
+// silentTracer is a pubsub.RawTracer that ignores every event.
+type silentTracer struct{}
 
-func (tracer) RecvRPC(*pubsub.RPC)                                  {}
-func (tracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
-func (tracer) Join(string)                                          {}
-func (tracer) Leave(string)                                         {}
-func (tracer) DeliverMessage(*pubsub.Message)                       {}
-func (tracer) ThrottlePeer(peer.ID)                                 {}
-func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (silentTracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
+func (silentTracer) OnClosedOutboundStream(peer.ID)                       {}
+func (silentTracer) Join(string)                                          {}
+func (silentTracer) Leave(string)                                         {}
+func (silentTracer) Graft(peer.ID, string)                                {}
+func (silentTracer) Prune(peer.ID, string)                                {}
+func (silentTracer) ValidateMessage(*pubsub.Message)                      {}
+func (silentTracer) DeliverMessage(*pubsub.Message)                       {}
+func (silentTracer) RejectMessage(*pubsub.Message, string)                {}
+func (silentTracer) DuplicateMessage(*pubsub.Message)                     {}
+func (silentTracer) UndeliverableMessage(*pubsub.Message)                 {}
+func (silentTracer) ThrottlePeer(peer.ID)                                 {}
+func (silentTracer) RecvRPC(*pubsub.RPC)                                  {}
+func (silentTracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
+func (silentTracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (silentTracer) DropRPC(*pubsub.RPC, peer.ID)                         {}

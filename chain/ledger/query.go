@@ -1,8 +1,10 @@
 package ledger
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -126,4 +128,23 @@ func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error
 		at = chain.Cursor{Height: at.Height + 1, Hash: hash}
 	}
 	return steps, at, nil
+}
+
+// AwaitCursor waits until the ledger has the block of a cursor. Once a second, it asks whether that block may still
+// arrive. If not, the error matches ErrUnknownCursor.
+func (l *Ledger) AwaitCursor(ctx context.Context, at chain.Cursor, mayArrive func() bool) error {
+	check := time.Tick(time.Second)
+	for waits := true; ctx.Err() == nil; {
+		changed := l.Changed()
+		if _, _, err := l.Since(at, 1); !waits || !errors.Is(err, ErrUnknownCursor) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-check:
+			waits = mayArrive()
+		}
+	}
+	return ctx.Err()
 }

@@ -23,7 +23,6 @@ import (
 	"syscall"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
@@ -197,11 +196,7 @@ func saveCursor(file string, cursor chain.Cursor) error {
 
 // joinNotes starts the program's own GossipSub, which runs until ctx ends.
 func joinNotes(ctx context.Context, n *node.Node) (*pubsub.Topic, error) {
-	gossip, err := pubsub.NewGossipSub(ctx, n.Host(), pubsub.WithGossipSubProtocols(
-		[]protocol.ID{"/sensors/meshsub/1.2.0"},
-		func(f pubsub.GossipSubFeature, _ protocol.ID) bool {
-			return pubsub.GossipSubDefaultFeatures(f, pubsub.GossipSubID_v12)
-		}))
+	gossip, err := n.GossipSub(ctx, "/sensors/meshsub/1.2.0")
 	if err != nil {
 		return nil, err
 	}

@@ -46,8 +46,8 @@ func isReserved(id protocol.ID) bool {
 }
 
 func reservedError(id protocol.ID) error {
-	return fmt.Errorf("the protocol %s belongs to the node: use an id of your own, and give one to your GossipSub "+
-		"with pubsub.WithGossipSubProtocols (see go doc node.Node.Host)", id)
+	return fmt.Errorf("the protocol %s belongs to the node: use an id of your own, and start your GossipSub "+
+		"with Node.GossipSub (see go doc node.Node.Host)", id)
 }
 
 // requireUnreserved panics, because the methods for handlers return no error, and the node's log is off by default.
