@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,7 +18,7 @@ that the node produces no blocks at present, for example while it catches up. Af
 validators take turns on this chain, the ledger has ended, or the address cannot hold the reward.`
 
 type templateInput struct {
-	Miner chain.Address `query:"miner" required:"true" doc:"the address that gets the reward and the fees"`
+	Miner chain.Address `query:"miner" doc:"the address that gets the reward and the fees; by default the one that the node's own miner pays, or would pay"`
 	Data  string        `query:"data" doc:"the miner's note, at most 256 bytes of UTF-8"`
 }
 
@@ -37,6 +38,7 @@ func (in *templateInput) check() error {
 
 // template returns the next block without its nonce and hash, for a miner outside the node.
 func (h *handlers) template(_ context.Context, in *templateInput) (*output[canonicalJSON[block]], error) {
+	in.Miner = cmp.Or(in.Miner, h.node.MinerAddress())
 	if err := in.check(); err != nil {
 		return nil, err
 	}

@@ -78,8 +78,6 @@ func TestOnlyTheOperatorGetsTemplates(t *testing.T) {
 func TestTemplateNamesWhatIsWrongWithItsParameters(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	for path, want := range map[string]string{
-		templatePath:               "query.miner: required",
-		templatePath + "?miner=":   "query.miner: required",
 		templatePath + "?miner=me": "query.miner: ",
 		templatePath + "?miner=12D3KooWcpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN": "is not an Ed25519 peer id",
 		templateOfTestAddress + "&data=x" + strings.Repeat("%C2%B0", 128):            "at most 256 bytes, got 257",

@@ -108,7 +108,7 @@ func TestMiningFollowsTheTipThroughAReorg(t *testing.T) {
 		var fork chain.State
 		var requests atomic.Int32
 		u = newBlockUser(t, nil, func(_ http.ResponseWriter, r *http.Request) bool {
-			if r.URL.Path == "/v1/headers" && requests.Add(1) == 2 {
+			if r.URL.Path == "/v1/headers" && requests.Add(1) == 3 {
 				fork.Tip.Timestamp++ // so that the branches differ
 				u.grow(fork, depth+1)
 			}
@@ -117,7 +117,11 @@ func TestMiningFollowsTheTipThroughAReorg(t *testing.T) {
 		u.grow(u.node.Ledger().Tip(), 3)
 		fork = u.node.Ledger().Tip()
 		u.grow(fork, depth)
-		u.run(u.run("", "chain mine", exitSuccess), "chain submit", exitSuccess, "on the best chain")
+		withToken := u.env
+		u.env = u.env[:len(u.env)-1] // so that the command reads headers
+		block := u.run("", "chain mine", exitSuccess)
+		u.env = withToken
+		u.run(block, "chain submit", exitSuccess, "on the best chain")
 		if got, want := u.node.Ledger().Tip().Tip.Height, uint64(3+depth+2); got != want {
 			t.Errorf("depth %d: want height %d, got %d", depth, want, got)
 		}
@@ -156,7 +160,7 @@ func TestInterruptEndsBothSidesOfThePipeSilently(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		var requests atomic.Int32
 		u := newBlockUser(t, func(p *chain.Params) { p.InitialDifficulty = 1 << 50 }, func(_ http.ResponseWriter, r *http.Request) bool {
-			if r.URL.Path == "/v1/headers" && requests.Add(1) == 2 {
+			if r.URL.Path == "/v1/template" && requests.Add(1) == 3 {
 				interrupt()
 			}
 			return false

@@ -73,7 +73,7 @@ func checkAllocations(allocations map[chain.Address]uint64) error {
 // warnOfUnusedMiner looks at the blocks that the node has at its start, before it can pay the address itself.
 func (o *options) warnOfUnusedMiner(n *node.Node, log *slog.Logger) {
 	address := n.MinerAddress()
-	if address == "" || string(address) == n.ID() || o.env.ownsAddress(address, o.node.DataDir) {
+	if string(address) == n.ID() || o.env.ownsAddress(address, o.node.DataDir) {
 		return
 	}
 	if account, err := n.Ledger().Account(address); err == nil && account.Balance == 0 && account.NextNonce == 0 {

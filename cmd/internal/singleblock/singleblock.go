@@ -1,5 +1,4 @@
-// Package singleblock mines one block on the chain of a node. It reads only headers through the
-// API, so it needs no token, and the node neither mines nor signs anything for it.
+// Package singleblock mines one block on the chain of a node, which neither mines nor signs anything for it.
 package singleblock
 
 import (
@@ -21,19 +20,30 @@ const (
 	keptStates = 64
 )
 
-// Request describes the block to mine.
-type Request struct {
-	Miner  chain.Address // gets the reward
-	Text   string        // at most chain.MaxNoteBytes of UTF-8
-	Sealer miner.Sealer
+// Source returns the next block on a node's tip, without its proof of work.
+type Source func(context.Context) (*chain.Block, error)
 
-	Reading func(height uint64)  // is called after each full page of headers
-	Mining  func(h chain.Header) // is called before each attempt, with the header that is being mined
+// Mine returns a block whose parent was the node's tip when the proof of work had been found. It starts again on each
+// new tip, and blocks until it succeeds or ctx ends. It calls mining before each attempt.
+func Mine(ctx context.Context, next Source, sealer miner.Sealer, mining func(chain.Header)) (*chain.Block, error) {
+	for found := (*chain.Block)(nil); ; {
+		template, err := next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if found != nil && found.PrevHash == template.PrevHash {
+			return found, nil
+		}
+		mining(template.Header)
+		if found, err = attempt(ctx, sealer, template); err != nil {
+			return nil, err
+		}
+	}
 }
 
-// Mine returns a block without transactions whose parent was the node's tip when the proof of work
-// had been found. It starts again on each new tip, and blocks until it succeeds or ctx ends.
-func Mine(ctx context.Context, node *client.Client, r Request) (*chain.Block, error) {
+// FromHeaders returns a Source of blocks without transactions. Unlike a template, it needs no token. It calls reading
+// after each full page of headers.
+func FromHeaders(ctx context.Context, node *client.Client, payee chain.Address, text string, reading func(height uint64)) (Source, error) {
 	params, err := node.Genesis(ctx)
 	if err != nil {
 		return nil, err
@@ -46,34 +56,24 @@ func Mine(ctx context.Context, node *client.Client, r Request) (*chain.Block, er
 	if err != nil {
 		return nil, fmt.Errorf("genesis of %s: %w", node.Redacted(), err)
 	}
-	best := bestChain{node: node, rules: rules, progress: r.Reading}
-	var found *chain.Block
-	for {
+	best := bestChain{node: node, rules: rules, progress: reading}
+	return func(ctx context.Context) (*chain.Block, error) {
 		tip, err := best.update(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if found != nil && found.PrevHash == tip.Tip.Hash {
-			return found, nil
-		}
-		timestamp := max(uint64(time.Now().UnixMilli()), tip.Tip.Timestamp+1)
-		header := tip.NextHeader(r.Miner, r.Text, timestamp)
-		r.Mining(header)
-		found, err = attempt(ctx, r.Sealer, header)
-		if err != nil {
-			return nil, err
-		}
-	}
+		return chain.NewBlock(tip.NextHeader(payee, text, max(uint64(time.Now().UnixMilli()), tip.Tip.Timestamp+1)), nil), nil
+	}, nil
 }
 
-// attempt mines a header for renewAfter. It returns nil if that time was not enough.
-func attempt(ctx context.Context, sealer miner.Sealer, h chain.Header) (*chain.Block, error) {
+// attempt mines a template for renewAfter. It returns nil if that time was not enough.
+func attempt(ctx context.Context, sealer miner.Sealer, template *chain.Block) (*chain.Block, error) {
 	sealing, cancel := context.WithTimeout(ctx, renewAfter)
 	defer cancel()
-	sealed, err := sealer.Seal(sealing, h)
+	sealed, err := sealer.Seal(sealing, template.Header)
 	switch {
 	case err == nil:
-		return chain.NewBlock(sealed, nil), nil
+		return chain.NewBlock(sealed, template.Transactions), nil
 	case sealing.Err() != nil:
 		return nil, ctx.Err()
 	}
