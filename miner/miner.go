@@ -73,7 +73,7 @@ type Cause int
 const (
 	OtherCause     Cause = iota // only the reason tells, or the miner is mining
 	PausedByUser                // the user has asked for the pause
-	NoTransactions              // the miner makes no empty blocks, and waits for a transaction
+	NoTransactions              // the miner makes no empty blocks, and waits for a transaction or for data
 )
 
 // Config configures a Miner.
@@ -265,7 +265,13 @@ func (m *Miner) Run(ctx context.Context) error {
 // the policy changes.
 func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	block, stale, err := m.ledger.Template(m.cfg.Address, m.cfg.Note)
-	if errors.Is(err, chain.ErrPolicy) {
+	if errors.Is(err, ErrNoData) {
+		m.setState(Pause{Reason: err.Error(), Cause: NoTransactions})
+		resting, cancel := context.WithTimeout(ctx, renewAfter)
+		defer cancel()
+		wait(resting, stale, policyChanged)
+		return nil
+	} else if errors.Is(err, chain.ErrPolicy) {
 		return err // no failure: users read it as the reason for the pause
 	} else if err != nil {
 		return fmt.Errorf("make a template: %w", err)
@@ -369,6 +375,9 @@ func sleep(ctx context.Context, d time.Duration) {
 	defer cancel()
 	<-ctx.Done()
 }
+
+// ErrNoData is returned, with the channel, by a Ledger that has nothing to put into a block now. The miner then rests.
+var ErrNoData = errors.New("waiting for data from the program")
 
 // ErrRenew is returned by a Sealer that needs a new template now.
 var ErrRenew = errors.New("the template is out of date")

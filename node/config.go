@@ -97,6 +97,11 @@ type Config struct {
 	MaxHashrate  float64       // hashes per second of all threads; 0 is no limit
 	BlockData    string        // the miner's note in each block, at most chain.MaxNoteBytes
 
+	// NextBlockData, if not nil, replaces BlockData on a chain with proof of work. The miner's goroutine calls it with the
+	// parent of the next block, at each new tip and about once a second, and mines only while ok is true. Return the same
+	// data until a parent shows that it is in the chain, because a call does not mean that a block follows.
+	NextBlockData func(parent chain.Header) (data string, ok bool)
+
 	// MatchHashrate applies while MaxHashrate is 0. When the node first mines in its data directory, and the other
 	// miners have less than a tenth of its hash rate, it limits itself to their rate from then on. Otherwise it
 	// would raise the difficulty so far that they stall when it leaves.
@@ -302,6 +307,8 @@ func (s *settings) checkMining() error {
 	switch {
 	case len(s.BlockData) > chain.MaxNoteBytes:
 		return fmt.Errorf("block data: want at most %d bytes, got %d", chain.MaxNoteBytes, len(s.BlockData))
+	case s.NextBlockData != nil && (!s.Mine || s.Params.HasSchedule()):
+		return fmt.Errorf("NextBlockData needs Mine, and a chain with proof of work: Mine is %t, and chain %q has %s", s.Mine, s.Params.ChainID, s.Params.Consensus)
 	case s.Mine && s.MinerThreads < 1:
 		return fmt.Errorf("miner threads: want at least 1, got %d", s.MinerThreads)
 	case s.MaxHashrate < 0:

@@ -29,7 +29,7 @@ func (n *Node) assembleMiner() (err error) {
 	n.payee = cmp.Or(cfg.MinerAddress, own)
 	n.producer = producer.New(producer.Config{
 		Ledger: n.ledger, Peers: n.net, Finalizer: n.finalizer, Key: n.key, Submit: n.submitBlocks,
-		Heartbeat: cfg.MineHeartbeat, Started: n.started, Now: cfg.Now, Logger: n.log,
+		Data: cfg.NextBlockData, Heartbeat: cfg.MineHeartbeat, Started: n.started, Now: cfg.Now, Logger: n.log,
 	})
 	n.policy = &miningPolicy{conditions: &n.conditions, changed: make(chan struct{})}
 	sealer := cfg.Sealer

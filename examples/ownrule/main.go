@@ -7,6 +7,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,7 +28,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -79,13 +79,15 @@ func run(genesis, dir string, peers []string) error {
 	}
 	defer listener.Close()
 
+	readings := make(chan string, 100)
 	cfg := node.ConfigFor(params)
 	cfg.DataDir = dir
 	cfg.Listen = []string{"/ip4/0.0.0.0/tcp/0"} // a free port
 	cfg.Bootstrap = peers
 	cfg.APIURL = "http://" + listener.Addr().String()
 	cfg.Logger = slog.Default()
-	cfg.Mine = false // This program mines only when it has data.
+	cfg.MineAlone = true // Do not wait for a peer.
+	cfg.NextBlockData = nextReading(readings)
 	cfg.CheckHeader = func(h chain.Header) error { return checkReading(h.Data) }
 	cfg.CheckLink = checkRising
 	cfg.CheckTransaction = func(t chain.Transaction, _ uint64) error { return checkReading(t.Data) }
@@ -116,36 +118,41 @@ func run(genesis, dir string, peers []string) error {
 		<-n.Ready()
 		fmt.Println("listening at", n.Addrs()[0])
 		fmt.Println("web UI at", cfg.APIURL)
-		readLines(ctx, n, notes)
+		readLines(ctx, readings, notes)
 	}()
 	return tasks.Wait()
 }
 
-func readLines(ctx context.Context, n *node.Node, notes *pubsub.Topic) {
+func readLines(ctx context.Context, readings chan<- string, notes *pubsub.Topic) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		var err error
-		if note, isNote := strings.CutPrefix(lines.Text(), "say "); isNote {
-			err = notes.Publish(ctx, []byte(note))
-		} else {
-			err = mine(ctx, n, lines.Text())
-		}
-		if err != nil {
+		if note, isNote := strings.CutPrefix(lines.Text(), "say "); !isNote {
+			readings <- lines.Text()
+		} else if err := notes.Publish(ctx, []byte(note)); err != nil {
 			fmt.Println("refused:", err)
 		}
 	}
 }
 
-// mine adds a block with a text and the waiting transactions to the chain, and publishes it.
-func mine(ctx context.Context, n *node.Node, text string) error {
-	template, _, err := n.Ledger().Template(chain.Address(n.ID()), text)
-	if err != nil {
-		return err
+// nextReading offers a reading to the node's miner, until the tip has it or the rules refuse it.
+func nextReading(readings <-chan string) func(chain.Header) (string, bool) {
+	var reading string
+	return func(parent chain.Header) (string, bool) {
+		for {
+			if reading != "" && reading != parent.Data {
+				err := cmp.Or(checkReading(reading), checkRising(parent, chain.Header{Data: reading}))
+				if err == nil {
+					return reading, true
+				}
+				fmt.Println("refused:", err)
+			}
+			select {
+			case reading = <-readings:
+			default:
+				reading = ""
+				return "", false
+			}
+		}
 	}
-	header, err := miner.NewCPU(1, 0).Seal(ctx, template.Header)
-	if err != nil {
-		return err
-	}
-	return n.SubmitBlock(ctx, chain.NewBlock(header, template.Transactions))
 }
 
 // follow prints each change of the best chain, and goes on where its last run has stopped.

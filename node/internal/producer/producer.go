@@ -5,8 +5,10 @@ package producer
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
+	"unicode/utf8"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -32,6 +34,7 @@ type Config struct {
 	Finalizer *finalizer.Finalizer                         // nil on a chain without validators
 	Key       finalizer.Signer                             // of the node
 	Submit    func(context.Context, ...*chain.Block) error // stores a block and its descendants, and publishes them
+	Data      func(parent chain.Header) (string, bool)     // replaces the miner's note, or declines; may be nil
 	Heartbeat bool                                         // an idle chain gets a block now and then
 	Started   time.Time
 	Now       func() time.Time
@@ -67,11 +70,31 @@ func (p *Producer) SetLags(lags clockpath.Lags) { p.slots.lags.Store(&lags) }
 
 // Template implements miner.Ledger.
 func (p *Producer) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
+	if p.cfg.Data != nil {
+		return p.templateWithData(miner)
+	}
 	b, stale, err := p.slots.template(miner, note)
 	if err == nil && len(b.Transactions) == 0 {
 		err = p.hold.emptyBlock() // here, because the mining policy would notice a leap many slots too late
 	}
 	return b, stale, err
+}
+
+// templateWithData asks the program outside the ledger's lock, and therefore again if the tip has changed meanwhile.
+func (p *Producer) templateWithData(payee chain.Address) (*chain.Block, <-chan struct{}, error) {
+	for {
+		changed, parent := p.cfg.Ledger.Changed(), p.cfg.Ledger.Tip().Tip
+		data, ok := p.cfg.Data(parent)
+		if !ok {
+			return nil, changed, miner.ErrNoData
+		}
+		if len(data) > chain.MaxNoteBytes || !utf8.ValidString(data) {
+			return nil, nil, fmt.Errorf("NextBlockData: want at most %d bytes of UTF-8, got %d bytes: %.40q", chain.MaxNoteBytes, len(data), data)
+		}
+		if b, stale, err := p.slots.template(payee, data); err != nil || b.PrevHash == parent.Hash {
+			return b, stale, err
+		}
+	}
 }
 
 // NeedsBlock reports whether the miner has to make a block, even one without transactions.
