@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -13,6 +15,9 @@ import (
 
 // defaultHistoryRows leaves room on a screen of 24 lines for the rows above the table, a note and the prompt.
 const defaultHistoryRows = 14
+
+// textColumns is what a terminal of 80 columns has left for the text of a payment.
+const textColumns = 16
 
 // accountHistory is the result of lp2pnode account --history.
 type accountHistory struct {
@@ -36,15 +41,22 @@ func printAccountHistory(out *printer, h accountHistory) {
 	if len(h.Entries) == 0 {
 		out.printf("The node knows of no payment from or to this account.\n")
 	} else {
-		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION").abridge("WHEN")
+		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION", "TEXT").abridge("WHEN", "FEE")
 	}
 	for _, e := range h.Entries {
 		when := ago(time.UnixMilli(int64(e.Timestamp)))
-		if e.Kind == client.HistoryMined {
-			out.row(when, e.Kind, count(e.Blocks, "block"), e.Amount, "-", confirmationsOf(e), "-")
-		} else {
-			out.row(when, e.Kind, cmp.Or(e.Counterparty, "(a record)"), e.Amount, e.Fee, confirmationsOf(e), e.ID)
+		text := shorten(e.Data, 400)
+		if out.isAbridged() && utf8.RuneCountInString(text) > textColumns {
+			text = fmt.Sprintf("%.*s…", textColumns-1, text)
 		}
+		if e.Kind == client.HistoryMined {
+			out.row(when, e.Kind, count(e.Blocks, "block"), e.Amount, "-", confirmationsOf(e), "-", "")
+		} else {
+			out.row(when, e.Kind, cmp.Or(e.Counterparty, "(a record)"), e.Amount, e.Fee, confirmationsOf(e), e.ID, text)
+		}
+	}
+	if len(h.Entries) > 0 && !slices.ContainsFunc(h.Entries, func(e payments.Entry) bool { return e.Data != "" }) {
+		out.dropColumns("TEXT")
 	}
 	if h.HasMore {
 		out.printf("\nThere are older entries, which a higher --limit shows.\n")

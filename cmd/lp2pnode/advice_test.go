@@ -98,7 +98,8 @@ func TestAdviceAfterOverspendingLeadsToTheNodesKey(t *testing.T) {
 	d := newDesk(t, func(cfg *node.Config) { cfg.DataDir = dir })
 	d.mine(1)
 	d.want("key new miner --no-passphrase", exitSuccess, "address") // as from another chain
-	d.want("send default 5 --key miner", exitFailure, "key import miner-2 .*add --key miner-2")
+	d.want("send default 5 --key miner", exitFailure, "send TO AMOUNT --node-key")
+	d.want("send default 5 --node-key", exitSuccess, "pending")
 	d.want("key import miner-2 --no-passphrase "+filepath.Join(dir, "node.key"), exitSuccess, "")
 	d.want("send default 5000 --key miner-2", exitFailure, `too low: [^(\n]*\n`)
 }

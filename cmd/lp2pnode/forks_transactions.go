@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // maxLostLines is how many lost transactions of a reorg a terminal gets without --wide.
@@ -35,7 +37,7 @@ func describeReverted(out *printer, e client.Reorg) []string {
 			}
 			n++
 			if fate.isLost {
-				lost = append(lost, out.shortened(tx.ID.String())+" is "+fate.words+".")
+				lost = append(lost, out.shortened(tx.ID.String()+" is "+fate.words+"."+describePayment(tx)))
 			}
 		}
 		if n > 0 {
@@ -75,4 +77,31 @@ func summarizeReverted(e client.Reorg, counts []string) string {
 		listed = fmt.Sprintf(". Of the first %d", len(e.Transactions))
 	}
 	return fmt.Sprintf("%s had %s%s: %s.", blocks, count(total, "transaction"), listed, strings.Join(counts, ", "))
+}
+
+// describePayment returns a sentence with a space before it, or "" for a record.
+func describePayment(tx client.RevertedTransaction) string {
+	if tx.To == "" {
+		return ""
+	}
+	return fmt.Sprintf(" It had paid %s from %s to %s.", count(tx.Amount, "coin"), tx.From, tx.To)
+}
+
+// findReverted returns the transaction of the latest reorgs that an ID or its abbreviation stands for, or nil unless there
+// is exactly one. The node has no index of them, and a failed search only costs a detail.
+func findReverted(ctx context.Context, node *client.Client, text string) (found *client.RevertedTransaction) {
+	pattern, isAbbreviation := abbrev.Parse(abbrev.Transaction, text)
+	reorgs, _ := latestReorgs(ctx, node)
+	for _, e := range reorgs {
+		for _, tx := range e.Transactions {
+			switch id := tx.ID.String(); {
+			case id != text && !(isAbbreviation && pattern.Matches(id)):
+			case found == nil:
+				found = &tx
+			case found.ID != tx.ID:
+				return nil
+			}
+		}
+	}
+	return found
 }

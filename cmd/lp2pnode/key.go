@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -53,31 +53,64 @@ or LP2P_PASSPHRASE.`,
 func newKeyList(k *keyring) *cobra.Command {
 	return k.withDataDir(k.withJSON(k.withWide(&cobra.Command{
 		Use:     "list",
-		Short:   "List your keys with their addresses.",
+		Short:   "List your keys with their addresses, and their balances if a node answers.",
 		Example: "  lp2pnode key list",
-	})), func(context.Context, []string) error {
+	})), func(ctx context.Context, _ []string) error {
 		entries, wrong := k.list()
 		if len(entries)+len(wrong) == 0 {
 			fmt.Fprintln(k.err, k.noKey(""))
 		}
-		if err := show(k.cli, printKeys)(append([]keys.Entry{}, entries...), nil); err != nil || len(wrong) == 0 {
+		if err := show(k.cli, printKeys)(k.withBalances(ctx, entries), nil); err != nil || len(wrong) == 0 {
 			return err
 		}
 		return problems(wrong)
 	})
 }
 
-func printKeys(out *printer, entries []keys.Entry) {
+// listedKey is a key with its balance, if that is known.
+type listedKey struct {
+	keys.Entry
+	Balance *uint64 `json:"balance,omitempty"`
+}
+
+// withBalances adds the balances if a node of a chain with coins answers at once, because keys need no node.
+func (k *keyring) withBalances(ctx context.Context, entries []keys.Entry) []listedKey {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	api, err := k.options.clientOfAnyHistory(ctx)
+	var params *chain.Params
+	if err == nil {
+		params, err = api.Genesis(ctx)
+	}
+	listed := make([]listedKey, len(entries))
+	for i, e := range entries {
+		if listed[i].Entry = e; err != nil || !hasCoins(*params) {
+			continue
+		}
+		if account, err := api.Account(ctx, e.Address); err == nil {
+			listed[i].Balance = &account.Balance
+		}
+	}
+	return listed
+}
+
+func printKeys(out *printer, entries []listedKey) {
 	if len(entries) == 0 {
 		return
 	}
-	columns := 3
-	if dataDirOf(entries[0]) != dataDirOf(entries[len(entries)-1]) {
-		columns++
-	}
-	out.headings([]string{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...).abridgeIfNeeded()
+	out.headings("NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY", "BALANCE").abridgeIfNeeded()
 	for _, e := range entries {
-		out.row([]any{e.Name, e.Address, encryption(e), whole(dataDirOf(e))}[:columns]...)
+		var balance any = "-"
+		if e.Balance != nil {
+			balance = *e.Balance
+		}
+		out.row(e.Name, e.Address, encryption(e.Entry), whole(dataDirOf(e.Entry)), balance)
+	}
+	if dataDirOf(entries[0].Entry) == dataDirOf(entries[len(entries)-1].Entry) {
+		out.dropColumns("DATA DIRECTORY")
+	}
+	if entries[0].Balance == nil {
+		out.dropColumns("BALANCE")
 	}
 }
 
@@ -349,18 +382,7 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client, used chai
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory
 	}
-	name := k.unusedName("miner") // Another chain's key may have that name.
-	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s, and add --key %s", account.Balance, importNodeKey(status, name), name)
-}
-
-// unusedName returns a name that none of the user's keys has, with a number if necessary.
-func (k *keyring) unusedName(wanted string) string {
-	entries, _ := k.list() // key list reports the files that cannot be read
-	name := wanted
-	for i := 2; slices.ContainsFunc(entries, func(e keys.Entry) bool { return e.Name == name }); i++ {
-		name = fmt.Sprint(wanted, "-", i)
-	}
-	return name
+	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s", account.Balance, k.spendRewards(status))
 }
 
 // address returns s if it is an address, and else the address of the key with that name.

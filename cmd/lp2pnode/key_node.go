@@ -75,7 +75,9 @@ func nodeKey(ctx context.Context, node *client.Client) (signingKey, error) {
 		return signingKey{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.Redacted(), err)
 	}
 	key, err := nodekey.Decode(raw, nil)
-	if err == nil {
+	if err == nil && string(key.Address()) != status.PeerID { // A tunnel or a container can have the same path.
+		err = fmt.Errorf("%s has another key than the node at %s: run the command on that node's machine", status.DataDir, node.Redacted())
+	} else if err == nil {
 		err = key.Check(ctx)
 	}
 	if err != nil {
@@ -106,12 +108,12 @@ func nodeKeyForSSH(dir string) (chain.Address, string, error) {
 	return key.Address(), string(pem.EncodeToMemory(block)), nil
 }
 
-// importNodeKey returns the command that adds the own key of a node on this machine to the
-// user's keys.
-func importNodeKey(s *client.Status, name string) string {
-	path := filepath.Join(s.DataDir, "node.key")
-	if raw, _ := readInput(path, nil, keys.MaxBytes); nodekey.IsExternal(raw) {
-		return "lp2pnode key add " + name + " --ssh-agent " + s.PeerID
+// spendRewards returns the command with which to spend the coins of a node on this machine.
+func (c *cli) spendRewards(s *client.Status) string {
+	if raw, _ := readInput(filepath.Join(s.DataDir, "node.key"), nil, keys.MaxBytes); nodekey.IsExternal(raw) {
+		return addAgentKey(chain.Address(s.PeerID))
 	}
-	return "lp2pnode key import " + name + " " + shellQuote(path)
+	return "lp2pnode send TO AMOUNT --node-key" + c.nodeFlags()
 }
+
+func addAgentKey(a chain.Address) string { return "lp2pnode key add miner --ssh-agent " + string(a) }

@@ -91,14 +91,14 @@ func TestMistakesNameTheCure(t *testing.T) {
 	must(t, "chain export first.jsonl --api "+api+" --to-height 1")
 	must(t, "chain import first.jsonl --genesis lab.json --data-dir stopped")
 	_, out, _ := typeLine(t, "account --api "+api)
-	if !strings.Contains(out, "lp2pnode key import miner "+shellQuote(filepath.Join(n.Dir, "node.key"))) {
+	if !strings.Contains(out, "--node-key --api ") {
 		t.Errorf("want account to say where the rewards are if the user's key has none, got\n%s", out)
 	}
 	for _, m := range []struct{ what, typed, cure string }{
 		{"a second node in one directory", "--genesis lab.json --data-dir " + n.Dir, "--ephemeral starts a temporary node"},
 		{"a taken port", "--data-dir second --api " + api, "pass --api HOST:PORT"},
 		{"another chain in the same directory", "--genesis other.json --data-dir " + n.Dir, "leave out the genesis file, or choose another directory"},
-		{"no coins, but rewards", "send default 5 --api " + api, "lp2pnode key import miner " + shellQuote(filepath.Join(n.Dir, "node.key"))},
+		{"no coins, but rewards", "send default 5 --api " + api, "--node-key --api "},
 		{"an unknown receiver", "send bob 5 --api " + api, "lp2pnode key list"},
 		{"the directory of a stopped node", "status --data-dir stopped", "start it with lp2pnode --data-dir"},
 		{"a directory with a typing error", "status --data-dir stoped", "no node with an API uses"},

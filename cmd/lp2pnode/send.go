@@ -37,7 +37,11 @@ func newSend(c *cli) *cobra.Command {
 		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
+	nodePays := cmd.Flags().Bool("node-key", false, "Pay with the key of the node on this machine, which has the coins that it has mined.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		if s.nodePays = *nodePays; s.nodePays && s.keyName != "" {
+			return usagef("use either --key or --node-key")
+		}
 		to, err := s.keys.address(args[0])
 		if err != nil {
 			return err
@@ -77,6 +81,7 @@ type sender struct {
 	needsReceipt bool   // the command uses the receipt, even if its job writes none
 	continues    bool   // it resumes or replaces transactions, so the outbox has even a payment
 	asNode       bool   // without --key, the node's own key signs
+	nodePays     bool   // --node-key
 
 	planned       int  // transactions of a job that sends in several calls
 	budgetChecked bool // by warnOfBudget
@@ -226,11 +231,17 @@ func (s *sender) outboxDir() string {
 
 // loadKey gets the rules and the key.
 func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) {
-	if s.asNode && s.keyName == "" {
+	if s.nodePays || s.asNode && s.keyName == "" {
 		if s.key, err = nodeKey(ctx, s.node); err != nil {
 			return err
 		}
-		return s.survey(ctx, s.key.Address())
+		if s.nodePays && s.key.inAgent {
+			return usagef("the node's key is not in its directory: run %s, and pass --key miner instead", addAgentKey(s.key.Address()))
+		}
+		if err := s.survey(ctx, s.key.Address()); err != nil {
+			return err
+		}
+		return s.checkReceiver(ctx, t)
 	}
 	entry, err := s.keys.choose(s.keyName)
 	if errors.Is(err, errNoKey) && hasLedgerEnded(ctx, s.node) { // A new key would not help.

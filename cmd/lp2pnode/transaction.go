@@ -40,6 +40,11 @@ what has become of it.`,
 	return c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
+		if errors.Is(err, errNoMatch) {
+			if lost := findReverted(ctx, node, args[0]); lost != nil {
+				id, err = lost.ID, nil
+			}
+		}
 		if err != nil {
 			return err
 		}
@@ -67,8 +72,18 @@ what has become of it.`,
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
+		var lost *client.RevertedTransaction
+		if err == nil && status.Transaction.IsZero() {
+			lost = findReverted(ctx, node, id.String())
+		}
+		if lost != nil && lost.State == client.StateReplaced { // After a restart, the mempool has forgotten that.
+			status.State = lost.State
+		}
 		text := func(out *printer, s *client.TxStatus) {
 			printTx(out, s, hasOrganisations(ctx, node))
+			if lost != nil {
+				out.row("reverted", fmt.Sprintf("A reorg has taken it out of block %d.%s", lost.Was.Height, describePayment(*lost)))
+			}
 			printTheft(ctx, out, node, s)
 			if isDropped := s.State == client.StateExpired || s.State == client.StateReplaced; isDropped && !isRefused() {
 				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))

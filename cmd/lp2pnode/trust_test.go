@@ -81,10 +81,11 @@ func TestNodeCannotChooseAHighFee(t *testing.T) {
 // a validator on this one, whose key would then sign an order.
 func TestRemoteNodeCannotChooseTheKey(t *testing.T) {
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "node.key"), keys.Generate().Text())
+	own := keys.Generate()
+	write(t, filepath.Join(dir, "node.key"), own.Text())
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"data_dir":%q}`, dir)
+		fmt.Fprintf(w, `{"data_dir":%q,"peer_id":%q}`, dir, own.Address())
 	}))
 	defer server.Close()
 	if _, err := nodeKey(t.Context(), client.New(server.URL)); err != nil {

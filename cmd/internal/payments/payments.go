@@ -18,6 +18,9 @@ const (
 	maxRewardBlocks = 1000
 )
 
+// kindSelf is the kind of a payment from an account to itself, which costs only its fee.
+const kindSelf client.HistoryKind = "self"
+
 // Node is the part of a client.Client that List needs.
 type Node interface {
 	Pool(ctx context.Context, limit, size int) (*client.Pool, error)
@@ -33,6 +36,7 @@ type Entry struct {
 	Counterparty  chain.Address      `json:"counterparty,omitempty"` // a record has none
 	Amount        uint64             `json:"amount"`
 	Fee           uint64             `json:"fee"`              // which the sender pays
+	Data          string             `json:"data,omitempty"`   // the text of a payment; that of a record is left out
 	Blocks        uint64             `json:"blocks,omitempty"` // whose rewards make up the amount
 	Timestamp     uint64             `json:"timestamp"`        // Unix ms: that of the block, or when the node has received a pending transaction
 	Height        uint64             `json:"height,omitempty"`
@@ -137,8 +141,14 @@ func add(entries []Entry, found client.HistoryEntry, account chain.Address) []En
 func (e Entry) takesReward() bool { return e.Kind == client.HistoryMined && e.Blocks < maxRewardBlocks }
 
 func entryOf(id chain.Hash, tx client.Transaction, account chain.Address) Entry {
-	if tx.From == account {
-		return Entry{Kind: client.HistorySent, ID: id, Counterparty: tx.To, Amount: tx.Amount, Fee: tx.Fee}
+	e := Entry{Kind: client.HistorySent, ID: id, Counterparty: tx.To, Amount: tx.Amount, Fee: tx.Fee}
+	if tx.From != account {
+		e.Kind, e.Counterparty = client.HistoryReceived, tx.From
+	} else if tx.To == account {
+		e.Kind = kindSelf
 	}
-	return Entry{Kind: client.HistoryReceived, ID: id, Counterparty: tx.From, Amount: tx.Amount, Fee: tx.Fee}
+	if tx.To != "" {
+		e.Data = tx.Data
+	}
+	return e
 }

@@ -106,7 +106,7 @@ func TestPendingPaymentsComeFirstAndEachAppearsOnce(t *testing.T) {
 		"sent cleo 5+1, 0 blocks, 0 deep stranded",
 		"sent ben 4+1, 0 blocks, 0 deep pending",
 		"sent ben 3+1, 0 blocks, 1 deep",
-		"sent anna 2+1, 0 blocks, 2 deep",
+		"self anna 2+1, 0 blocks, 2 deep",
 		"received cleo 1+1, 0 blocks, 3 deep final",
 	}
 	for limit := 1; limit <= len(all)+1; limit++ {
