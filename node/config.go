@@ -72,7 +72,8 @@ type Config struct {
 	JoinCommand func(address string, genesis chain.Hash) string
 
 	// Trust is the hash of a final block, or zero. The node follows only a chain that has this
-	// block, so that keys of former validators cannot mislead it (protocol §12.7).
+	// block, so that keys of former validators cannot mislead it (protocol §12.7). On a chain without validators, it
+	// may be any block, and the node refuses each branch that lacks it, however much work that has.
 	Trust chain.Hash
 
 	// CheckHeader, CheckLink and CheckTransaction add your own rules to the validator, on a mined chain of your own that
@@ -213,9 +214,6 @@ func validate(cfg Config) (settings, error) {
 	}
 	if len(listen) == 0 {
 		s.listen = defaultListen(s.DataDir == "")
-	}
-	if s.Trust != (chain.Hash{}) && s.Params.Validators == nil {
-		return s, fmt.Errorf("trust: chain %q has no validators, so none of its blocks is final: remove the setting", s.Params.ChainID)
 	}
 	if s.RecordRate != 0 && s.Params.Organisations == nil {
 		return s, fmt.Errorf("record-rate: chain %q has no organisations: remove the setting, and limit its growth with free-rate and min-fee", s.Params.ChainID)

@@ -21,6 +21,8 @@ type forkReport struct {
 
 	final  chain.Cursor // the last final block; zero on a chain without validators
 	miners peernames.Names
+
+	hasValidators bool
 }
 
 func newForks(c *cli) *cobra.Command {
@@ -77,7 +79,7 @@ func (r *forkReport) askStatus(ctx context.Context, c *cli, node *client.Client)
 		return err
 	}
 	if status.Final != nil {
-		r.final = *status.Final
+		r.final, r.hasValidators = *status.Final, true
 	}
 	r.miners = c.askNames(ctx, node, status)
 	return nil
@@ -116,12 +118,16 @@ func printForks(out *printer, r *forkReport) {
 	out.printf("\nReorgs, the latest first:\n")
 	for _, e := range r.Reorgs {
 		when := e.At.Local().Format(time.DateTime)
+		why := whySwitched(e)
+		if e.Source.Origin == chain.FromFinality && !r.hasValidators {
+			why = "The node switched to the branch with the block of --trust."
+		}
 		what := fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length)
 		if out.isTerminal() {
 			out.printf("\n")
-			out.row(when, whySwitched(e))
+			out.row(when, why)
 		} else {
-			out.printf("\n%s  %s\n", when, whySwitched(e))
+			out.printf("\n%s  %s\n", when, why)
 		}
 		for _, line := range append([]string{what}, describeReverted(out, e)...) {
 			if out.isTerminal() {

@@ -54,6 +54,8 @@ type headerSync struct {
 	fork    chain.Hash  // the last block that both chains have
 	state   chain.State // after the last header
 
+	hasPin bool // the chain up to state contains the pinned block, or there is none
+
 	discarded int          // headers between fork and keptFrom
 	better    bool         // the headers carry more work than this node's chain
 	keptFrom  chain.Hash   // the parent of the first kept header
@@ -114,6 +116,7 @@ func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
 			delete(running, r.h.peer.ID)
 			if r.err == nil {
 				delete(s.headers, r.h.peer.ID)
+				s.lacking.Remove(r.h.peer.ID)
 				return r.h, nil
 			}
 			if err := s.headersFailed(ctx, r); err != nil {
@@ -214,6 +217,9 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		}
 		total += count
 		h.ended = count == 0 || !h.peer.Head.Better(h.state.Head())
+	}
+	if h.ended && !h.better && h.started && !h.hasPin {
+		return s.lacksPin(h.peer)
 	}
 	if h.ended && !h.better { // also if an earlier attempt was interrupted here
 		return s.checkClaim(ctx, h)
@@ -329,6 +335,11 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if err := h.state.VerifyLink(header); err != nil {
 		return reputation.Errorf(reputation.ReasonBadHeaders, "header %s at height %d: %w", header.Hash, header.Height, err)
 	}
+	if pin := s.pin(); header.Hash == pin.Hash {
+		h.hasPin = true
+	} else if header.Height == pin.Height {
+		return s.lacksPin(h.peer)
+	}
 	if s.displacesRequired(h.peer, header) {
 		return errOvertaken
 	}
@@ -342,7 +353,7 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if certified := s.ledger.Certified(); header.Hash == certified.Hash {
 		h.state.Final = certified // so this chain is better, whatever its work
 	}
-	if tip := s.ledger.Tip(); !h.better && h.state.Head().Better(tip.Head()) {
+	if tip := s.ledger.Tip(); !h.better && h.hasPin && h.state.Head().Better(tip.Head()) {
 		h.better, h.keptFrom = true, header.PrevHash
 	}
 	if h.better {
@@ -367,6 +378,7 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 		return fmt.Errorf("read the state after block %s: %w", hash, errors.Join(ErrInternal, err))
 	}
 	h.started, h.fork, h.state, h.discarded = true, hash, state, 0
+	h.hasPin = state.Tip.Height >= s.pin().Height // The locator has only blocks of the best chain.
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package sync
 
 import (
+	"math"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -49,4 +50,27 @@ func (s *Syncer) stillLacks(p Peer) bool {
 		return false
 	}
 	return l.required == s.ledger.Required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
+}
+
+// pin returns the block that the operator of a chain without validators has pinned, or zero. Until the ledger has that
+// block, its height is above every other.
+func (s *Syncer) pin() chain.Cursor {
+	if s.cfg.Rules.Params.Validators != nil {
+		return chain.Cursor{}
+	}
+	return s.ledger.Required()
+}
+
+// lacksPin passes over a peer for a while, without blaming it.
+func (s *Syncer) lacksPin(p Peer) error {
+	s.lacking.Add(p.ID, lack{s.ledger.Required(), s.ledger.Certified(), math.MaxUint64, s.cfg.Now().Add(maxWait)})
+	s.cfg.OnChange()
+	return errOvertaken
+}
+
+// hasLackedPin reports whether the last headers of a peer lacked the pinned block. The node does not wait for such a
+// peer, even while it checks them again.
+func (s *Syncer) hasLackedPin(p Peer) bool {
+	l, ok := s.lacking.Peek(p.ID)
+	return ok && l.claimed == math.MaxUint64
 }

@@ -315,6 +315,7 @@ func (s State) MustCatchUp() bool { return s.Proven || s.Claimed }
 func (s *Syncer) State() State {
 	tip := s.ledger.Tip()
 	ready, waiting, _ := s.betterPeers(tip.Head())
+	ready, waiting = slices.DeleteFunc(ready, s.hasLackedPin), slices.DeleteFunc(waiting, s.hasLackedPin)
 	better := slices.Concat(ready, waiting)
 	waits := len(better) > 0 && !s.isContradicted(tip.Head())
 	isLinkBusy := waits && s.net.BusyLink() != nil && !s.hasContentPeer(tip.Head())
