@@ -119,7 +119,7 @@ func (c *cli) withSettings(cmd *cobra.Command, run action, names ...string) *cob
 		if c.options, err = c.settings.options(names...); err != nil {
 			return err
 		}
-		if p := purposeOf(cmd); p == toRead || p == toDiagnose {
+		if purposeOf(cmd) == toRead {
 			if err := c.settings.location.useDirectory(c.err); err != nil {
 				return err
 			}
