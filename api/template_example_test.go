@@ -94,7 +94,9 @@ func TestExampleMinerGetsARecordIntoTwoChainsBesideTheOwnMiner(t *testing.T) {
 // The example first meets an outage, then a template that it cannot solve, and then a tip that moves before its block arrives.
 func TestExampleMinerFollowsAChangingTip(t *testing.T) {
 	run := exampleMiner(t)
-	n := newNode(t)
+	cfg := toyConfig()
+	cfg.MinerAddress = testAddress // although the node does not mine
+	n := openNode(t, cfg)
 	s := New(n.Node, Config{Token: adminToken})
 	var requests atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -119,8 +121,8 @@ func TestExampleMinerFollowsAChangingTip(t *testing.T) {
 	want := "waiting: the node produces no blocks at present: catching up from height 0\n" +
 		"block 1 came too late, because another miner was faster\n" +
 		fmt.Sprintf("mined block 3 with 0 transactions: %.16s\n", tip.Hash.String())
-	if err != nil || out != want || string(tip.Miner) != n.ID() {
-		t.Errorf("want a block for the node's address and\n%sgot one for %s, %v and\n%s", want, tip.Miner, err, out)
+	if err != nil || out != want || tip.Miner != testAddress {
+		t.Errorf("want a block for the node's miner address and\n%sgot one for %s, %v and\n%s", want, tip.Miner, err, out)
 	}
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strings"
@@ -55,6 +56,22 @@ func TestSealedTemplateJoinsTheChainWithTheWaitingRecord(t *testing.T) {
 				t.Errorf("want the pupil's address and note, and the record, got %s", tip.Raw())
 			}
 		})
+	}
+}
+
+func TestTemplateWithoutAMinerPaysTheMinerAddress(t *testing.T) {
+	for _, configured := range []chain.Address{"", testAddress} {
+		cfg := toyConfig()
+		cfg.MinerAddress = configured
+		n := openNode(t, cfg)
+		_, c := serve(t, n)
+		template, err := c.Template(t.Context(), "", "")
+		if want := cmp.Or(configured, chain.Address(n.ID())); err != nil || template.Miner != want {
+			t.Errorf("want a template for %s, got %+v, %v", want, template, err)
+		}
+		if status, err := c.Status(t.Context()); err != nil || status.Miner != "" {
+			t.Errorf("want no miner in the status of a node that does not mine, got %+v, %v", status, err)
+		}
 	}
 }
 

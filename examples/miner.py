@@ -138,7 +138,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Mine blocks for a node.")
     parser.add_argument("url", help="the node's API, such as http://127.0.0.1:9471")
     parser.add_argument("--token-file", default="", metavar="FILE", help="the file api.token of the node")
-    parser.add_argument("--miner", default="", metavar="ADDRESS", help="who gets the rewards instead of the node")
+    parser.add_argument("--miner", default="", metavar="ADDRESS", help="pay this address instead of the node's choice")
     parser.add_argument("--data", default="", metavar="TEXT", help="a note of up to 256 bytes for each block")
     parser.add_argument("--blocks", type=int, default=0, metavar="N", help="stop after this many blocks")
     args = parser.parse_args()
@@ -151,7 +151,7 @@ def main() -> None:
         status = node.call("/v1/status")
     except (Unavailable, ValueError) as error:  # At the start, a wrong URL is more likely than an outage.
         sys.exit(str(error))
-    miner = args.miner or status.get("miner") or status["peer_id"]
+    miner = args.miner or status.get("miner", "")  # For "", the node chooses its miner address.
     mine(node, os.fsencode(miner), os.fsencode(args.data), args.blocks)  # The node checks that the bytes are UTF-8.
 
 

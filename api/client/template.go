@@ -10,8 +10,9 @@ import (
 )
 
 // Template returns the next block on the node's tip, with the waiting transactions but without its nonce and hash. The
-// block pays its reward to miner, or for "" to the node's miner address, and has note as its data. Seal its header, as miner.CPU does, and pass the Raw bytes
-// of chain.NewBlock(sealed, template.Transactions) to SubmitBlock. Fetch a new template about once a second.
+// block pays its reward to miner, or for "" to the node's miner address, and has note as its data. Seal its header, as
+// miner.CPU does, and pass the Raw bytes of chain.NewBlock(sealed, template.Transactions) to SubmitBlock. Fetch a new
+// template about once a second.
 //
 // It needs Client.Token. The *Problem has status 503 while the node produces no blocks, and status 409 if asking again
 // does not help, as on a chain whose validators take turns.

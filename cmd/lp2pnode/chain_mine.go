@@ -25,69 +25,54 @@ Without the node's API token, the command reads all headers instead, and mines a
 
 The block does not reach the node until you pass it to lp2pnode chain submit. Do that at once,
 because the block ends up on a side branch if another miner extends the chain first. With --blocks,
-the command submits each block itself, and --json prints the blocks, one on each line.`,
+the command needs the token, and submits each block itself. --json then prints one block per line.`,
 		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain mine --blocks 6",
 	}
 	blocks := cmd.Flags().Uint64("blocks", 0, "Mine `N` blocks, and submit each to the node.")
 	text := cmd.Flags().String("text", "", fmt.Sprintf("Put this `TEXT`, of up to %d bytes, into the block.", chain.MaxNoteBytes))
-	return c.withSettings(withOneAddress(c.withAPI(onlyReads(cmd))), func(ctx context.Context, _ []string) error {
+	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
 		if err := c.options.setBlockData(*text); err != nil {
 			return usagef("--text: %w", err)
 		}
-		node, err := c.options.clientOfOneNode(ctx)
+		submits := cmd.Flags().Changed("blocks")
+		if submits && *blocks == 0 {
+			return usagef("--blocks: want a number of at least 1, got 0")
+		}
+		if !submits && !cmd.Flags().Changed("recovery") {
+			onlyReads(cmd) // The block is only printed, and chain submit checks the recoveries.
+		}
+		m, err := c.prepareMining(ctx)
 		if err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("blocks") {
-			return c.addBlocks(ctx, node, *blocks)
+		defer m.bar.end()
+		if submits {
+			return m.addBlocks(ctx, *blocks)
 		}
-		next, err := c.blockSource(ctx, node, true)
-		if err != nil {
-			return err
-		}
-		b, err := c.mineBlock(ctx, next)
-		if err == nil {
-			c.out.printf("%s\n", b.Raw())
-		}
-		return err
+		return m.printBlock(ctx)
 	}, "data-dir", "miner-address", "miner-threads", "max-hashrate")
 }
 
-// addBlocks mines and submits blocks, until so many have joined the best chain.
-func (c *cli) addBlocks(ctx context.Context, node *client.Client, wanted uint64) error {
-	next, err := c.blockSource(ctx, node, false)
-	if err != nil {
-		return adviseSubmitter(ctx, node, err)
-	}
-	for wanted > 0 {
-		b, err := c.mineBlock(ctx, next)
-		if err != nil {
-			return err
-		}
-		result, err := node.SubmitBlock(ctx, b.Raw())
-		if err != nil {
-			return err
-		}
-		if err := notStored(result); err != nil {
-			return err
-		}
-		if !result.Best { // Another miner was faster.
-			continue
-		}
-		if wanted--; c.json {
-			c.out.printf("%s\n", b.Raw())
-		} else {
-			c.out.printf("block %d, %s, has %s\n", b.Height, b.Hash, count(b.TxCount, "transaction"))
-		}
-	}
-	return nil
+// mineCommand is one run of chain mine.
+type mineCommand struct {
+	*cli
+	node   *client.Client
+	status *client.Status // of node, at the start
+	payee  chain.Address  // "" leaves the choice to a node whose miner is off
+	text   string
+	cpu    *miner.CPU
+	bar    *progress
 }
 
-// blockSource returns the node's templates. If the node refuses them, empty blocks may have to do.
-func (c *cli) blockSource(ctx context.Context, node *client.Client, mayBeEmpty bool) (singleblock.Source, error) {
+// prepareMining finds the node, and checks that its chain can be mined.
+func (c *cli) prepareMining(ctx context.Context) (*mineCommand, error) {
+	node, err := c.options.clientOfOneNode(ctx)
+	if err != nil {
+		return nil, err
+	}
 	status, err := authorize(ctx, node)
 	if err != nil {
 		return nil, err
@@ -95,36 +80,94 @@ func (c *cli) blockSource(ctx context.Context, node *client.Client, mayBeEmpty b
 	if err := status.CheckComplete(); err != nil && !status.FetchingCertificates {
 		return nil, err
 	}
-	to, text := c.options.node.MinerAddress, c.options.node.BlockData
-	if to != "" && string(to) != status.PeerID && !c.env.ownsAddress(to, c.options.node.DataDir) {
+	if hasSchedule(status) {
+		return nil, fmt.Errorf("chain %s has no proof of work, because its validators sign the blocks: "+
+			"to put a text into one of them, use lp2pnode record --text", status.ChainID)
+	}
+	settings := c.options.node
+	if to := settings.MinerAddress; to != "" && string(to) != status.PeerID && !c.env.ownsAddress(to, settings.DataDir) {
 		if account, err := node.Account(ctx, to); err == nil && account.Balance == 0 && account.NextNonce == 0 {
 			fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(to))
 		}
 	}
-	to = cmp.Or(to, status.Miner)
-	next := func(ctx context.Context) (*chain.Block, error) { return node.Template(ctx, to, text) }
-	_, refusal := next(ctx)
-	if !mayBeEmpty || problemOf(refusal).Status == 0 {
-		return next, refusal
-	}
-	to = cmp.Or(to, chain.Address(status.PeerID))
-	bar := c.progress("read headers")
-	defer bar.end()
-	if next, err = singleblock.FromHeaders(ctx, node, to, text, func(height uint64) { bar.show(height, status.Height) }); err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(c.err, "warning: the block will be empty, and pays %s unless you pass --miner-address, because the node gives no template: %s\n", to, printable(oneLine(refusal)))
-	_, err = next(ctx) // while the bar is there
-	return next, err
+	return &mineCommand{
+		cli: c, node: node, status: status,
+		payee: cmp.Or(settings.MinerAddress, status.Miner),
+		text:  settings.BlockData,
+		cpu:   miner.NewCPU(settings.MinerThreads, settings.MaxHashrate),
+		bar:   c.progress("read headers"),
+	}, nil
 }
 
-// mineBlock mines one block with the settings of the command, and shows its progress on a terminal.
-func (c *cli) mineBlock(ctx context.Context, next singleblock.Source) (*chain.Block, error) {
-	cpu := miner.NewCPU(c.options.node.MinerThreads, c.options.node.MaxHashrate)
-	bar := c.progress("")
-	defer bar.end()
-	return singleblock.Mine(ctx, next, cpu, func(h chain.Header) {
-		took := durationText(time.Since(bar.began))
-		bar.line(fmt.Sprintf("mining block %d at difficulty %d: %d hashes in %s", h.Height, h.Difficulty, cpu.Hashes(), took))
-	})
+// addBlocks mines and submits blocks, until so many have joined the best chain.
+func (m *mineCommand) addBlocks(ctx context.Context, wanted uint64) error {
+	next, err := m.templates(ctx)
+	if err != nil {
+		return adviseSubmitter(ctx, m.node, err)
+	}
+	for range wanted {
+		b, result, err := singleblock.Add(ctx, m.node, next, m.cpu, m.showAttempt)
+		if err != nil {
+			return err
+		}
+		if err := notStored(result); err != nil {
+			return err
+		}
+		m.bar.end()
+		if m.json {
+			m.out.printf("%s\n", b.Raw())
+		} else {
+			m.out.printf("mined block %d with %s: %s\n", b.Height, count(b.TxCount, "transaction"), b.Hash.Short())
+		}
+		if err := m.out.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printBlock mines one block, which is empty if the node gives no template.
+func (m *mineCommand) printBlock(ctx context.Context) error {
+	next, err := m.templates(ctx)
+	if err != nil {
+		next, err = m.emptyBlocks(ctx, err)
+	}
+	if err != nil {
+		return err
+	}
+	b, err := singleblock.Mine(ctx, next, m.cpu, m.showAttempt)
+	if err != nil {
+		return err
+	}
+	m.bar.end()
+	m.out.printf("%s\n", b.Raw())
+	return nil
+}
+
+// templates returns the node's templates, or why it gives none at present.
+func (m *mineCommand) templates(ctx context.Context) (singleblock.Source, error) {
+	if _, err := m.node.Template(ctx, m.payee, m.text); err != nil {
+		return nil, err
+	}
+	return singleblock.FromTemplates(m.node, m.payee, m.text, func(why error) { m.bar.note("waiting: " + oneLine(why)) }), nil
+}
+
+// emptyBlocks replaces the templates that the node has refused, and says what the block will lack.
+func (m *mineCommand) emptyBlocks(ctx context.Context, refusal error) (singleblock.Source, error) {
+	payee := cmp.Or(m.payee, chain.Address(m.status.PeerID))
+	next, err := singleblock.FromHeaders(ctx, m.node, payee, m.text, func(height uint64) { m.bar.show(height, m.status.Height) })
+	if err != nil {
+		return nil, err
+	}
+	m.bar.note("warning: the block will be empty, without any waiting transactions: " + oneLine(refusal))
+	if m.payee == "" {
+		m.bar.note("warning: the block pays the node key, even if the node has a --miner-address: to pay another address, pass that flag to this command")
+	}
+	return next, nil
+}
+
+// showAttempt shows the progress on a terminal.
+func (m *mineCommand) showAttempt(h chain.Header) {
+	took := durationText(time.Since(m.bar.began))
+	m.bar.line(fmt.Sprintf("mining block %d at difficulty %d: %d hashes in %s", h.Height, h.Difficulty, m.cpu.Hashes(), took))
 }

@@ -13,8 +13,10 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -26,11 +28,11 @@ type blockUser struct {
 }
 
 // newBlockUser opens a node. intercept, if not nil, sees each request first, and reports whether it has answered it.
-func newBlockUser(t *testing.T, change func(*chain.Params), intercept func(http.ResponseWriter, *http.Request) bool) *blockUser {
+func newBlockUser(t *testing.T, change func(*node.Config), intercept func(http.ResponseWriter, *http.Request) bool) *blockUser {
 	cfg := nodetest.Config()
 	cfg.Mine, cfg.Params.InitialDifficulty, cfg.Params.RetargetWindow = false, 4, 0
 	if change != nil {
-		change(&cfg.Params)
+		change(&cfg)
 	}
 	n := nodetest.Open(t, cfg)
 	routes := api.New(n, api.Config{Token: n.APIToken()})
@@ -102,6 +104,41 @@ func TestMinedBlockIsSubmittedAndExplainedInAnyLayout(t *testing.T) {
 	u.run(stale, "chain submit", exitFailure, "make a new block on the tip")
 }
 
+func TestBlocksOnDemandConfirmAPaymentAndPayTheMinerAddress(t *testing.T) {
+	payer, shop := keys.Generate(), keys.Generate()
+	u := newBlockUser(t, func(cfg *node.Config) { cfg.MinerAddress = payer.Address() }, nil)
+	if payee, isOther := otherPayee(u.node); !isOther || payee != payer.Address() {
+		t.Errorf("want the miner address in the banner, got %s, %t", payee, isOther)
+	}
+	u.run("", "chain mine --blocks 1", exitSuccess, "mined block 1 with 0 transactions: ")
+	payment := payer.Sign(u.node.Rules(), chain.Transaction{To: shop.Address(), Amount: 5})
+	if err := u.node.SubmitTransaction(t.Context(), payment); err != nil {
+		t.Fatal(err)
+	}
+	paysPayer := `"miner":"` + string(payer.Address())
+	u.run("", "chain mine", exitSuccess, `"height":2,`, `"tx_count":1,`, paysPayer)
+	u.run("", "chain mine --miner-address "+u.node.ID(), exitSuccess, `"miner":"`+u.node.ID())
+	blocks := u.run("", "chain mine --blocks 3 --json", exitSuccess, `"tx_count":1,`)
+	if strings.Count(blocks, "\n") != 3 || strings.Count(blocks, paysPayer) != 3 || u.node.Ledger().Tip().Tip.Height != 4 {
+		t.Errorf("want three more blocks for the miner address, got\n%s", blocks)
+	}
+	if account, err := u.node.Ledger().Account(shop.Address()); err != nil || account.Balance != 5 {
+		t.Errorf("want the payment at the shop, got %+v, %v", account, err)
+	}
+}
+
+func TestOnlySubmittedBlocksNeedTheRecoveriesNamed(t *testing.T) {
+	recovery := chain.Hash{1}.String()
+	u := newBlockUser(t, nil, func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set(chainview.RecoveriesHeader, recovery)
+		return false
+	})
+	u.run("", "chain mine", exitSuccess, `"height":1,`)
+	u.run("", "chain mine --recovery none", exitFailure, "a recovery that you have not named")
+	u.run("", "chain mine --blocks 1", exitFailure, "a recovery that you have not named")
+	u.run("", "chain mine --blocks 1 --recovery "+recovery, exitSuccess, "mined block 1 ")
+}
+
 func TestMiningFollowsTheTipThroughAReorg(t *testing.T) {
 	for _, depth := range []int{0, 2, 70} { // the last is more than the command remembers
 		var u *blockUser
@@ -133,14 +170,23 @@ func TestBlockCommandsSayWhatToDoInstead(t *testing.T) {
 	block := u.run("", "chain mine", exitSuccess)
 	u.run("", "chain mine --text "+strings.Repeat("x", 257), exitUsage, "--text: want at most 256 bytes")
 	u.run("\r\n", "chain submit", exitUsage, "standard input is empty")
+	u.run("", "chain mine --blocks 0", exitUsage, "--blocks: want a number of at least 1")
 	u.env = u.env[:len(u.env)-1]
 	u.run(block, "chain submit", exitFailure, "set LP2P_TOKEN")
+	u.run("", "chain mine --blocks 1", exitFailure, "set LP2P_TOKEN")
+	u.run("", "chain mine", exitSuccess, "will be empty", "pays the node key", `"miner":"`+u.node.ID())
 
-	signed := newBlockUser(t, func(p *chain.Params) {
+	signed := newBlockUser(t, func(cfg *node.Config) {
+		cfg.MinerAddress = chain.Address(u.node.ID())
+		p := &cfg.Params
 		p.Consensus, p.Validators, p.InitialDifficulty, p.Reward = "authority", chain.Validators{chain.Address(u.node.ID()): 1}, 1, 0
 		p.Timestamp -= p.Timestamp % p.BlockIntervalMS
 	}, nil)
 	signed.run("", "chain mine --text Hello", exitFailure, "has no proof of work", "record --text")
+	signed.run("", "chain mine --blocks 1", exitFailure, "has no proof of work", "record --text")
+	if _, isOther := otherPayee(signed.node); isOther {
+		t.Error("want no miner address in the banner of a chain whose validators take turns")
+	}
 }
 
 // silentInput is a pipe whose writer is still mining. It interrupts the command that reads it.
@@ -159,7 +205,7 @@ func TestInterruptEndsBothSidesOfThePipeSilently(t *testing.T) {
 	for _, command := range []string{"mine", "submit"} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		var requests atomic.Int32
-		u := newBlockUser(t, func(p *chain.Params) { p.InitialDifficulty = 1 << 50 }, func(_ http.ResponseWriter, r *http.Request) bool {
+		u := newBlockUser(t, func(cfg *node.Config) { cfg.Params.InitialDifficulty = 1 << 50 }, func(_ http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Path == "/v1/template" && requests.Add(1) == 3 {
 				interrupt()
 			}

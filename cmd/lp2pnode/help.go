@@ -90,7 +90,7 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 var alternatives = map[string]string{
 	"start":       "lp2pnode without a command starts a node",
 	"daemon":      "lp2pnode without a command starts a node",
-	"mine":        "lp2pnode without a command starts a node, which mines; lp2pnode miner shows that miner, and lp2pnode chain mine mines one block",
+	"mine":        "lp2pnode without a command starts a node, which mines; lp2pnode miner shows that miner, and lp2pnode chain mine mines blocks on demand",
 	"miner stop":  "lp2pnode miner pause stops the mining of a running node",
 	"miner start": "lp2pnode miner resume ends a pause; a node with --mine=false needs a restart without that flag",
 	"pay":         "lp2pnode send TO AMOUNT pays an account",

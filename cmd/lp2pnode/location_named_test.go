@@ -95,7 +95,7 @@ func crashedDirectory(t *testing.T, params chain.Params, url string) string {
 
 // commandsThatAsk has a line for each command that needs a node. A word with @ names a file.
 const commandsThatAsk = `account; approve LINE; ban add PEER; ban list; ban remove PEER; block 0; blocks; chain end union
-	chain mine; chain submit @file; checkpoint publish @www --origin example.org/union --once; expel east; find @file; forks; history name
+	chain mine --blocks 1; chain mine; chain submit @file; checkpoint publish @www --origin example.org/union --once; expel east; find @file; forks; history name
 	invite; invite list; invite revoke PEER; member add PEER; member list; member remove PEER; open; organisation admit LINE
 	miner; miner pause; miner resume; peers connect 127.0.0.1:1
 	organisation list; organisation remove east; organisation replace-key LINE; peers; peers forget all; pool; receipt HASH

@@ -70,10 +70,17 @@ func checkAllocations(allocations map[chain.Address]uint64) error {
 	return nil
 }
 
+// otherPayee returns a node's miner address, and whether rewards go there instead of to the node key. Validators that take
+// turns are always paid themselves.
+func otherPayee(n *node.Node) (_ chain.Address, isOther bool) {
+	payee := n.MinerAddress()
+	return payee, string(payee) != n.ID() && !n.Rules().Params.HasSchedule()
+}
+
 // warnOfUnusedMiner looks at the blocks that the node has at its start, before it can pay the address itself.
 func (o *options) warnOfUnusedMiner(n *node.Node, log *slog.Logger) {
-	address := n.MinerAddress()
-	if string(address) == n.ID() || o.env.ownsAddress(address, o.node.DataDir) {
+	address, isOther := otherPayee(n)
+	if !isOther || o.env.ownsAddress(address, o.node.DataDir) {
 		return
 	}
 	if account, err := n.Ledger().Account(address); err == nil && account.Balance == 0 && account.NextNonce == 0 {

@@ -305,6 +305,10 @@ func (r *reader) start(line string) {
 		r.data = found[1]
 	}
 	r.node = r.launch(line)
+	if strings.Contains(line, "--mine=false --mine-alone") { // Its blocks are mined on demand.
+		nodetest.Await(r.t, line, func() bool { return r.status("").PeerID != "" })
+		return
+	}
 	nodetest.Await(r.t, line, func() bool {
 		return r.status("").Height >= 3 || r.status("").Height > 0 && strings.Contains(r.output("lp2pnode status"), "when there are transactions")
 	})

@@ -3,7 +3,9 @@ package singleblock
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -26,7 +28,8 @@ type Source func(context.Context) (*chain.Block, error)
 // Mine returns a block whose parent was the node's tip when the proof of work had been found. It starts again on each
 // new tip, and blocks until it succeeds or ctx ends. It calls mining before each attempt.
 func Mine(ctx context.Context, next Source, sealer miner.Sealer, mining func(chain.Header)) (*chain.Block, error) {
-	for found := (*chain.Block)(nil); ; {
+	var found *chain.Block
+	for {
 		template, err := next(ctx)
 		if err != nil {
 			return nil, err
@@ -41,28 +44,71 @@ func Mine(ctx context.Context, next Source, sealer miner.Sealer, mining func(cha
 	}
 }
 
-// FromHeaders returns a Source of blocks without transactions. Unlike a template, it needs no token. It calls reading
-// after each full page of headers.
+// Add mines a block like Mine, and submits it. It mines another one if a competing block has reached the node first.
+// The block is on the best chain unless the result says that the node has not stored it.
+func Add(ctx context.Context, node *client.Client, next Source, sealer miner.Sealer, mining func(chain.Header)) (*chain.Block, *client.SubmittedBlock, error) {
+	for {
+		b, err := Mine(ctx, next, sealer, mining)
+		if err != nil {
+			return nil, nil, err
+		}
+		result, err := node.SubmitBlock(ctx, b.Raw())
+		if err != nil || !isOvertaken(result) {
+			return b, result, err
+		}
+	}
+}
+
+// isOvertaken reports whether a block is on a side branch, or too far behind the tip to be kept on one.
+func isOvertaken(r *client.SubmittedBlock) bool {
+	isStored := r.Outcome == client.BlockStored || r.Outcome == client.BlockKnown
+	return isStored && !r.Best || r.Rule == "policy"
+}
+
+// FromTemplates returns a Source of the node's templates, which have the waiting transactions. An empty payee stands for
+// the node's miner address. The Source waits while the node produces no blocks, as when it catches up with a faster miner,
+// and calls waiting once for each such pause.
+func FromTemplates(node *client.Client, payee chain.Address, text string, waiting func(why error)) Source {
+	return func(ctx context.Context) (*chain.Block, error) {
+		for isFirst := true; ; isFirst = false {
+			template, err := node.Template(ctx, payee, text)
+			if p, ok := errors.AsType[*client.Problem](err); !ok || p.Status != http.StatusServiceUnavailable {
+				return template, err
+			}
+			if isFirst {
+				waiting(err)
+			}
+			select {
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			case <-time.After(renewAfter):
+			}
+		}
+	}
+}
+
+// FromHeaders returns a Source of blocks without transactions, for a chain with proof of work. Unlike a template, it needs
+// no token. It reads all headers before it returns, and calls reading after each full page of them.
 func FromHeaders(ctx context.Context, node *client.Client, payee chain.Address, text string, reading func(height uint64)) (Source, error) {
 	params, err := node.Genesis(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if params.HasSchedule() {
-		return nil, fmt.Errorf("chain %s has no proof of work, because its validators sign the blocks: "+
-			"to put a text into one of them, use lp2pnode record --text", params.ChainID)
 	}
 	rules, err := chain.NewRules(*params)
 	if err != nil {
 		return nil, fmt.Errorf("genesis of %s: %w", node.Redacted(), err)
 	}
 	best := bestChain{node: node, rules: rules, progress: reading}
+	if _, err := best.update(ctx); err != nil {
+		return nil, err
+	}
 	return func(ctx context.Context) (*chain.Block, error) {
 		tip, err := best.update(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return chain.NewBlock(tip.NextHeader(payee, text, max(uint64(time.Now().UnixMilli()), tip.Tip.Timestamp+1)), nil), nil
+		timestamp := max(uint64(time.Now().UnixMilli()), tip.Tip.Timestamp+1)
+		return chain.NewBlock(tip.NextHeader(payee, text, timestamp), nil), nil
 	}, nil
 }
 
