@@ -70,7 +70,7 @@ func echo(st network.Stream) error {
 	return err
 }
 
-// joinChat starts a GossipSub as the comment of Host shows.
+// joinChat starts a GossipSub on the host, as a program may without Node.GossipSub.
 func joinChat(t *testing.T, n *nodetest.Node) *pubsub.Topic {
 	t.Helper()
 	gossip, err := pubsub.NewGossipSub(t.Context(), n.Host(), pubsub.WithGossipSubProtocols(
@@ -106,7 +106,10 @@ func TestProgramHasAProtocolAndATopicAlsoWithANodeSigner(t *testing.T) {
 			author.Store(m.GetFrom().String())
 		}
 	}()
-	chat := joinChat(t, signed)
+	gossip, err := signed.GossipSub(t.Context(), "/chat/meshsub/1.2.0")
+	succeed(t, err)
+	chat, err := gossip.Join("chat")
+	succeed(t, err)
 	nodetest.Await(t, "a message", func() bool { return chat.Publish(t.Context(), []byte("hello")) == nil && author.Load() != nil })
 	if author.Load() != signed.ID() {
 		t.Errorf("want a message of %s, got one of %s", signed.ID(), author.Load())
@@ -128,6 +131,15 @@ func TestMistakesOfAProgramFailAndLeaveTheNodeIntact(t *testing.T) {
 		mistake()
 	}
 	requirePanic("a default GossipSub", func() { _, _ = pubsub.NewGossipSub(t.Context(), n.Host()) })
+	for _, id := range []protocol.ID{"", pubsub.GossipSubID_v12} {
+		if _, err := n.GossipSub(t.Context(), id); err == nil || !strings.Contains(err.Error(), "an id of your own") {
+			t.Errorf("a GossipSub with the id %q: want an error with the remedy, got %v", id, err)
+		}
+	}
+	refusal := errors.New("a bad option")
+	if _, err := n.GossipSub(t.Context(), "/chat/1", func(*pubsub.PubSub) error { return refusal }); !errors.Is(err, refusal) {
+		t.Errorf("want the error of the program's option, got %v", err)
+	}
 	n.Host().RemoveStreamHandler(echoProtocol)
 	for _, id := range n.Host().Mux().Protocols() {
 		requirePanic(string(id), func() { n.Host().RemoveStreamHandler(id) })

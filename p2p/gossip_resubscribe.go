@@ -1,15 +1,12 @@
 package p2p
 
 import (
-	"context"
-	"maps"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
@@ -79,53 +76,4 @@ func openGossip(h host.Host, id peer.ID, protocols ...protocol.ID) {
 		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: id, Added: protocols})
 		_ = emitter.Close()
 	}
-}
-
-// NewProgramGossip starts a GossipSub beside the node's, with the same repair. See node.Node.GossipSub.
-func NewProgramGossip(ctx context.Context, h host.Host, id protocol.ID, options ...pubsub.Option) (*pubsub.PubSub, error) {
-	hasFeature := func(f pubsub.GossipSubFeature, _ protocol.ID) bool {
-		return pubsub.GossipSubDefaultFeatures(f, pubsub.GossipSubID_v12)
-	}
-	return pubsub.NewGossipSub(ctx, h, append([]pubsub.Option{
-		pubsub.WithGossipSubProtocols([]protocol.ID{id}, hasFeature),
-		pubsub.WithRawTracer(programTracer{host: h, protocol: id, peers: map[peer.ID]*subscriptions{}}),
-	}, options...)...)
-}
-
-// A peer of a program can make the node remember only so many topics, with names of so many bytes.
-const maxProgramTopics, maxTopicBytes = 256, 256
-
-// programTracer repairs the GossipSub of a program. It is no inspector, because the program's own would replace it.
-type programTracer struct {
-	silentTracer
-	host     host.Host
-	protocol protocol.ID
-	peers    map[peer.ID]*subscriptions // only for GossipSub's goroutine
-}
-
-func (t programTracer) hasLeft(id peer.ID, _ *subscriptions) bool {
-	return t.host.Network().Connectedness(id) != network.Connected
-}
-
-func (t programTracer) of(id peer.ID) *subscriptions {
-	if t.peers[id] == nil {
-		maps.DeleteFunc(t.peers, t.hasLeft)
-		t.peers[id] = &subscriptions{}
-	}
-	return t.peers[id]
-}
-
-// RecvRPC is called before GossipSub reads the subscriptions of an RPC.
-func (t programTracer) RecvRPC(rpc *pubsub.RPC) {
-	s := t.of(rpc.From())
-	s.repeat(rpc, func(name string) bool { return len(s.topics) < maxProgramTopics && len(name) <= maxTopicBytes })
-}
-
-// OnClosedOutboundStream is called when GossipSub has forgotten the topics of a peer.
-func (t programTracer) OnClosedOutboundStream(id peer.ID) {
-	if t.hasLeft(id, nil) {
-		delete(t.peers, id)
-		return
-	}
-	t.of(id).streamClosed(func() { openGossip(t.host, id, t.protocol) })
 }

@@ -41,7 +41,8 @@ func hasPrefix(id protocol.ID, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(string(id), prefix) })
 }
 
-func isReserved(id protocol.ID) bool {
+// IsReserved reports whether a protocol belongs to the node or to libp2p, so that the program may not serve it.
+func IsReserved(id protocol.ID) bool {
 	return hasPrefix(id, nodeProtocols) || hasPrefix(id, libp2pProtocols)
 }
 
@@ -52,14 +53,14 @@ func reservedError(id protocol.ID) error {
 
 // requireUnreserved panics, because the methods for handlers return no error, and the node's log is off by default.
 func requireUnreserved(id protocol.ID) {
-	if isReserved(id) {
+	if IsReserved(id) {
 		panic(reservedError(id))
 	}
 }
 
 // unreserved narrows a function that matches protocols to those that the program may serve.
 func unreserved(matches func(protocol.ID) bool) func(protocol.ID) bool {
-	return func(asked protocol.ID) bool { return !isReserved(asked) && matches(asked) }
+	return func(asked protocol.ID) bool { return !IsReserved(asked) && matches(asked) }
 }
 
 func exactly(id protocol.ID) func(protocol.ID) bool {
