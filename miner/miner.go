@@ -38,7 +38,8 @@ type Ledger interface {
 	// Template returns a block on the best tip without nonce and hash, and a
 	// channel that closes when the tip or the pool has changed. The error matches
 	// chain.ErrFuture while the tip is too far ahead of this clock, and chain.ErrPolicy
-	// while only others may make blocks.
+	// while only others may make blocks. After ErrRenew, the miner asks again at once. After ErrNoData,
+	// which comes with the channel, it rests until that closes, but at most for a second.
 	Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error)
 }
 
@@ -265,21 +266,23 @@ func (m *Miner) Run(ctx context.Context) error {
 // the policy changes.
 func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	block, stale, err := m.ledger.Template(m.cfg.Address, m.cfg.Note)
-	if errors.Is(err, ErrNoData) {
-		m.setState(Pause{Reason: err.Error(), Cause: NoTransactions})
-		resting, cancel := context.WithTimeout(ctx, renewAfter)
-		defer cancel()
-		wait(resting, stale, policyChanged)
+	lacksData := errors.Is(err, ErrNoData)
+	switch {
+	case errors.Is(err, ErrRenew):
 		return nil
-	} else if errors.Is(err, chain.ErrPolicy) {
+	case errors.Is(err, chain.ErrPolicy):
 		return err // no failure: users read it as the reason for the pause
-	} else if err != nil {
+	case err != nil && !lacksData:
 		return fmt.Errorf("make a template: %w", err)
 	}
 	m.pauseLog = pauseLog{}
 	if m.paused { // not earlier, because a node that is no validator gets no template
 		m.paused = false
 		m.cfg.Logger.Info(m.messages().resumed)
+	}
+	if lacksData {
+		m.awaitData(ctx, stale, policyChanged)
+		return nil
 	}
 	if !m.cfg.Empty && len(block.Transactions) == 0 && !m.isNeeded(stale) {
 		m.rest(ctx, stale, policyChanged)
@@ -337,6 +340,14 @@ func (m *Miner) rest(ctx context.Context, stale, policyChanged <-chan struct{}) 
 	}
 }
 
+// awaitData rests until it is time to ask the ledger for data again.
+func (m *Miner) awaitData(ctx context.Context, stale, policyChanged <-chan struct{}) {
+	m.setState(Pause{Reason: ErrNoData.Error(), Cause: NoTransactions})
+	ctx, cancel := context.WithTimeout(ctx, renewAfter)
+	defer cancel()
+	wait(ctx, stale, policyChanged)
+}
+
 // submitBlock submits a block even if its template is stale by now: our own
 // ledger validates it like every other.
 func (m *Miner) submitBlock(ctx context.Context, b *chain.Block) error {
@@ -376,10 +387,10 @@ func sleep(ctx context.Context, d time.Duration) {
 	<-ctx.Done()
 }
 
-// ErrNoData is returned, with the channel, by a Ledger that has nothing to put into a block now. The miner then rests.
+// ErrNoData is returned by a Ledger that has nothing to put into a block now.
 var ErrNoData = errors.New("waiting for data from the program")
 
-// ErrRenew is returned by a Sealer that needs a new template now.
+// ErrRenew is returned by a Sealer that needs a new template now, and by a Ledger whose tip has just changed.
 var ErrRenew = errors.New("the template is out of date")
 
 // Signer is the Sealer where validators take turns (protocol §12.3). It signs instead of

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -98,9 +99,12 @@ type Config struct {
 	MaxHashrate  float64       // hashes per second of all threads; 0 is no limit
 	BlockData    string        // the miner's note in each block, at most chain.MaxNoteBytes
 
-	// NextBlockData, if not nil, replaces BlockData on a chain with proof of work. The miner's goroutine calls it with the
-	// parent of the next block, at each new tip and about once a second, and mines only while ok is true. Return the same
-	// data until a parent shows that it is in the chain, because a call does not mean that a block follows.
+	// NextBlockData, if not nil, replaces BlockData. It needs Mine, and a chain with proof of work. The miner's goroutine
+	// calls it with the parent of the next block, at each new tip and about once a second. While ok is false, the miner
+	// rests, and waiting transactions stay in the mempool. Without MineEmpty, the data also waits for a transaction.
+	//
+	// A call does not mean that a block follows, so return the same data until a parent shows that it is in the chain. The
+	// function may read from the node, but has to return quickly, because Run cannot end before it does.
 	NextBlockData func(parent chain.Header) (data string, ok bool)
 
 	// MatchHashrate applies while MaxHashrate is 0. When the node first mines in its data directory, and the other
@@ -305,8 +309,10 @@ func (s *settings) checkMining() error {
 	switch {
 	case len(s.BlockData) > chain.MaxNoteBytes:
 		return fmt.Errorf("block data: want at most %d bytes, got %d", chain.MaxNoteBytes, len(s.BlockData))
-	case s.NextBlockData != nil && (!s.Mine || s.Params.HasSchedule()):
-		return fmt.Errorf("NextBlockData needs Mine, and a chain with proof of work: Mine is %t, and chain %q has %s", s.Mine, s.Params.ChainID, s.Params.Consensus)
+	case s.NextBlockData != nil && s.Params.HasSchedule():
+		return fmt.Errorf("NextBlockData needs proof of work, but chain %q has the consensus %s: submit your data in transactions", s.Params.ChainID, s.Params.Consensus)
+	case s.NextBlockData != nil && !s.Mine:
+		return errors.New("NextBlockData is set, but Mine is false: turn on Mine, or leave NextBlockData nil")
 	case s.Mine && s.MinerThreads < 1:
 		return fmt.Errorf("miner threads: want at least 1, got %d", s.MinerThreads)
 	case s.MaxHashrate < 0:

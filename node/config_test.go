@@ -27,6 +27,16 @@ func TestInvalidConfigurationIsRejectedInOneLine(t *testing.T) {
 		}, "only make blocks for its own address"},
 		"a note too long":   {func(c *node.Config) { c.BlockData = strings.Repeat("x", 257) }, "256"},
 		"no mining threads": {func(c *node.Config) { c.MinerThreads = 0 }, "threads"},
+		"data without a miner": {func(c *node.Config) {
+			c.Mine = false
+			c.NextBlockData = func(chain.Header) (string, bool) { return "", false }
+		}, "turn on Mine"},
+		"data for a validator": {func(c *node.Config) {
+			c.Params.Consensus, c.Params.RetargetWindow, c.Params.InitialDifficulty = "authority", 0, 1
+			c.Params.Timestamp = 0
+			c.Params.Validators = chain.Validators{keys.Generate().Address(): 1}
+			c.NextBlockData = func(chain.Header) (string, bool) { return "", false }
+		}, "needs proof of work"},
 		"no empty blocks although the difficulty changes": {func(c *node.Config) { c.MineEmpty = false }, "retarget_window"},
 	} {
 		cfg := node.DefaultConfig()

@@ -81,7 +81,7 @@ type Mining struct {
 	On           bool
 	Paused       string // why it does not search for a block, or ""
 	PausedByUser bool   // with lp2pnode miner pause
-	Resting      bool   // it waits for a transaction
+	Resting      bool   // it waits for a transaction, or for the data of an embedding program
 	Hashrate     float64
 	OwnLimit     float64       // of the hash rate, if the node has chosen one itself, or 0
 	ExpectedWait time.Duration // for a block of its own; measured only if the tip is older than StuckAfter

@@ -69,32 +69,34 @@ func (p *Producer) Signer() miner.Sealer {
 func (p *Producer) SetLags(lags clockpath.Lags) { p.slots.lags.Store(&lags) }
 
 // Template implements miner.Ledger.
-func (p *Producer) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
+func (p *Producer) Template(payee chain.Address, note string) (b *chain.Block, stale <-chan struct{}, err error) {
 	if p.cfg.Data != nil {
-		return p.templateWithData(miner)
+		b, stale, err = p.templateWithData(payee)
+	} else {
+		b, stale, err = p.slots.template(payee, note)
 	}
-	b, stale, err := p.slots.template(miner, note)
 	if err == nil && len(b.Transactions) == 0 {
 		err = p.hold.emptyBlock() // here, because the mining policy would notice a leap many slots too late
 	}
 	return b, stale, err
 }
 
-// templateWithData asks the program outside the ledger's lock, and therefore again if the tip has changed meanwhile.
+// templateWithData returns a template with the program's data for its parent.
 func (p *Producer) templateWithData(payee chain.Address) (*chain.Block, <-chan struct{}, error) {
-	for {
-		changed, parent := p.cfg.Ledger.Changed(), p.cfg.Ledger.Tip().Tip
-		data, ok := p.cfg.Data(parent)
-		if !ok {
-			return nil, changed, miner.ErrNoData
-		}
-		if len(data) > chain.MaxNoteBytes || !utf8.ValidString(data) {
-			return nil, nil, fmt.Errorf("NextBlockData: want at most %d bytes of UTF-8, got %d bytes: %.40q", chain.MaxNoteBytes, len(data), data)
-		}
-		if b, stale, err := p.slots.template(payee, data); err != nil || b.PrevHash == parent.Hash {
-			return b, stale, err
-		}
+	changed := p.cfg.Ledger.Changed() // This comes before the read, so that no change is missed.
+	parent := p.cfg.Ledger.Tip().Tip
+	data, ok := p.cfg.Data(parent)
+	if !ok {
+		return nil, changed, miner.ErrNoData
 	}
+	if len(data) > chain.MaxNoteBytes || !utf8.ValidString(data) {
+		return nil, nil, fmt.Errorf("NextBlockData: want at most %d bytes of UTF-8, got %d bytes: %.40q", chain.MaxNoteBytes, len(data), data)
+	}
+	b, stale, err := p.slots.template(payee, data)
+	if err == nil && b.PrevHash != parent.Hash { // The program was asked outside the ledger's lock.
+		return nil, nil, miner.ErrRenew
+	}
+	return b, stale, err
 }
 
 // NeedsBlock reports whether the miner has to make a block, even one without transactions.
