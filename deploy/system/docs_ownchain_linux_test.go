@@ -36,9 +36,17 @@ func TestOwnChainTutorialAsWritten(t *testing.T) {
 	u.types(first, "12 kWh", "9 kWh", "warm")
 	u.requireOutput(first)
 	u.address = first.await(`listening at (\S+)`)
-	if page := u.output("curl -fsS " + first.await(`web UI at (\S+)`)); !strings.Contains(page, "<html") {
+	api := first.await(`web UI at (\S+)`)
+	if page := u.output("curl -fsS " + api); !strings.Contains(page, "<html") {
 		t.Errorf("want the web UI, got %.200q", page)
 	}
+	first.typeLine(strings.Repeat("0", 256) + "13 kWh")
+	first.await("refused: a block has room for only 256 bytes")
+	first.typeLine("12 kWh")
+	first.await("refused: 12 kWh is not above 12 kWh")
+	nodetest.Await(t, "the rest of the node's own miner", func() bool {
+		return strings.Contains(u.output("curl -fsS "+api+"/v1/status"), "waiting for data from the program")
+	})
 
 	second := u.open("go run . sensors.json second")
 	second.await("web UI at")
@@ -88,6 +96,18 @@ func TestOwnChainTutorialAsWritten(t *testing.T) {
 	second.await("has 1000000 kWh")
 	first = u.startTerminal("go run . sensors.json first " + second.await(`listening at (\S+)`))
 	first.await("has 1000000 kWh")
+	if strings.Contains(first.out.String(), "has 12 kWh") {
+		t.Errorf("the program begins again:\n%s", first.out)
+	}
+
+	t.Log("a program whose node has lost its blocks waits for them, and goes on at its cursor")
+	if err := first.interrupt(); err != nil {
+		t.Errorf("%v\n%s", err, first.out)
+	}
+	u.output("mv first/chain lost")
+	second.typeLine("2000000 kWh")
+	first = u.startTerminal("go run . sensors.json first " + second.await(`listening at (\S+)`))
+	first.await("has 2000000 kWh")
 	if strings.Contains(first.out.String(), "has 12 kWh") {
 		t.Errorf("the program begins again:\n%s", first.out)
 	}

@@ -1,5 +1,5 @@
 // Command ownrule keeps the readings of an electricity meter on a chain whose validator accepts only rising values.
-// It mines a block for each line of its input, and sends a line that begins with "say " to the other programs.
+// Its node mines a block for each line of its input, except that a line that begins with "say " goes to the other programs.
 // docs/own-chain.md is its tutorial.
 //
 //	go run ./examples/ownrule GENESIS DIRECTORY [MULTIADDR...]
@@ -125,9 +125,17 @@ func run(genesis, dir string, peers []string) error {
 
 func readLines(ctx context.Context, readings chan<- string, notes *pubsub.Topic) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if note, isNote := strings.CutPrefix(lines.Text(), "say "); !isNote {
+		var err error
+		note, isNote := strings.CutPrefix(lines.Text(), "say ")
+		switch {
+		case isNote:
+			err = notes.Publish(ctx, []byte(note))
+		case len(lines.Text()) > chain.MaxNoteBytes:
+			err = fmt.Errorf("a block has room for only %d bytes", chain.MaxNoteBytes)
+		default:
 			readings <- lines.Text()
-		} else if err := notes.Publish(ctx, []byte(note)); err != nil {
+		}
+		if err != nil {
 			fmt.Println("refused:", err)
 		}
 	}
@@ -135,23 +143,23 @@ func readLines(ctx context.Context, readings chan<- string, notes *pubsub.Topic)
 
 // nextReading offers a reading to the node's miner, until the tip has it or the rules refuse it.
 func nextReading(readings <-chan string) func(chain.Header) (string, bool) {
-	var reading string
+	var reading string // on offer, or ""
 	return func(parent chain.Header) (string, bool) {
-		for {
-			if reading != "" && reading != parent.Data {
-				err := cmp.Or(checkReading(reading), checkRising(parent, chain.Header{Data: reading}))
-				if err == nil {
-					return reading, true
-				}
-				fmt.Println("refused:", err)
-			}
-			select {
-			case reading = <-readings:
-			default:
-				reading = ""
-				return "", false
-			}
+		if reading == parent.Data {
+			reading = ""
 		}
+		for reading != "" || len(readings) > 0 {
+			if reading == "" {
+				reading = <-readings
+			}
+			err := cmp.Or(checkReading(reading), checkRising(parent, chain.Header{Data: reading}))
+			if err == nil {
+				return reading, true
+			}
+			fmt.Println("refused:", err)
+			reading = ""
+		}
+		return "", false
 	}
 }
 
