@@ -115,7 +115,7 @@ func (f *FutureBlocks) LastDueBlock() (due chain.Header, next *chain.Header, err
 const revertStep = 32
 
 // Revert reverts the blocks of the best chain that are too far ahead of this
-// clock, because other nodes do not accept them. It keeps final blocks, and deletes nothing. The blocks stay
+// clock, because other nodes do not accept them. It keeps final and pinned blocks, and deletes nothing. The blocks stay
 // as a side branch, and their transactions wait again. When their time has come, the
 // ledger returns to them if they still have the most work.
 func (f *FutureBlocks) Revert() error {
@@ -139,7 +139,8 @@ func (f *FutureBlocks) revertBatch() (more bool, err error) {
 		return false, err
 	}
 	old := f.ledger.Tip().Tip
-	lowest := max(due.Height, f.ledger.Final().Height)
+	kept, _ := f.ledger.irreversible()
+	lowest := max(due.Height, kept.Height)
 	if old.Height <= lowest {
 		return false, nil
 	}
