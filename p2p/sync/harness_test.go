@@ -70,6 +70,7 @@ type testLedger struct {
 	failure  error                         // returned by AddBlocks
 
 	certified chain.Cursor // becomes final once its block is added
+	pin       chain.Cursor // gets its height, and becomes the tip, once its block is added
 }
 
 func newTestLedger(rules *chain.Rules, blocks []*chain.Block) *testLedger {
@@ -94,9 +95,14 @@ func (l *testLedger) stored() (blocks []*chain.Block) {
 	return blocks
 }
 
-func (l *testLedger) WritesPaused() error    { return nil }
-func (l *testLedger) Final() chain.Final     { return chain.Final{} }
-func (l *testLedger) Required() chain.Cursor { return chain.Cursor{} }
+func (l *testLedger) WritesPaused() error { return nil }
+func (l *testLedger) Final() chain.Final  { return chain.Final{} }
+
+func (l *testLedger) Required() chain.Cursor {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pin
+}
 
 func (l *testLedger) NoteProvedWork(_ *chain.RulePanicError, work chain.Work) {
 	l.provedWork.Store(&work)
@@ -171,6 +177,10 @@ func (l *testLedger) AddBlocks(_ chain.Source, blocks ...*chain.Block) (int, err
 			state.Final = l.certified
 		}
 		l.states[b.Hash] = state
+		if b.Hash == l.pin.Hash {
+			l.pin = b.Cursor()
+			l.tip = state
+		}
 		if state.Head().Better(l.tip.Head()) {
 			l.tip = state
 		}

@@ -54,7 +54,9 @@ type headerSync struct {
 	fork    chain.Hash  // the last block that both chains have
 	state   chain.State // after the last header
 
-	hasPin bool // the chain up to state contains the pinned block, or there is none
+	pin         chain.Cursor // the pinned block at the start, or zero
+	hasPin      bool         // the chain up to state contains the pinned block, or there is none
+	isSuspended bool         // the last attempt has shown a chain without the pinned block
 
 	discarded int          // headers between fork and keptFrom
 	better    bool         // the headers carry more work than this node's chain
@@ -116,7 +118,9 @@ func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
 			delete(running, r.h.peer.ID)
 			if r.err == nil {
 				delete(s.headers, r.h.peer.ID)
-				s.lacking.Remove(r.h.peer.ID)
+				if s.hasLackedPin(r.h.peer) {
+					s.lacking.Remove(r.h.peer.ID)
+				}
 				return r.h, nil
 			}
 			if err := s.headersFailed(ctx, r); err != nil {
@@ -149,14 +153,21 @@ func (s *Syncer) nextPeer(running map[peer.ID]bool, asked int) (Peer, bool) {
 
 // headerSync returns the headerSync of a peer, a new one if there is none.
 func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
-	if h := s.headers[p.ID]; h != nil {
+	// When the ledger gets the pinned block, it may leave the branch of an earlier locator. The pin is read first, so a
+	// locator that goes with a known height is always of a chain with that block.
+	pin := s.pin()
+	if h := s.headers[p.ID]; h != nil && h.pin == pin {
+		if h.isSuspended { // It goes on with the peer's present claim.
+			h.peer = p
+			h.isSuspended, h.ended, h.confirmed = false, false, false
+		}
 		return h, nil
 	}
 	locator, err := s.ledger.Locator()
 	if err != nil {
 		return nil, fmt.Errorf("read the locator: %w", err)
 	}
-	h := &headerSync{peer: p, locator: locator, certified: s.ledger.Certified()}
+	h := &headerSync{peer: p, locator: locator, certified: s.ledger.Certified(), pin: pin}
 	s.headers[p.ID] = h
 	return h, nil
 }
@@ -182,7 +193,10 @@ func (s *Syncer) checkChain(ctx context.Context, h *headerSync) error {
 // this node.
 func (s *Syncer) headersFailed(ctx context.Context, r headerResult) error {
 	id := r.h.peer.ID
-	if errors.Is(r.err, errTimeSlice) || reputation.ReasonOf(r.err) == reputation.ReasonBusy {
+	if errors.Is(r.err, errLacksPin) {
+		s.noteLacksPin(r.h)
+	}
+	if r.h.isSuspended || errors.Is(r.err, errTimeSlice) || reputation.ReasonOf(r.err) == reputation.ReasonBusy {
 		r.h.attempts++ // it goes on where it is
 	} else {
 		delete(s.headers, id)
@@ -218,8 +232,8 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		total += count
 		h.ended = count == 0 || !h.peer.Head.Better(h.state.Head())
 	}
-	if h.ended && !h.better && h.started && !h.hasPin {
-		return s.lacksPin(h.peer)
+	if h.ended && h.started && !h.hasPin {
+		return errLacksPin
 	}
 	if h.ended && !h.better { // also if an earlier attempt was interrupted here
 		return s.checkClaim(ctx, h)
@@ -335,10 +349,10 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if err := h.state.VerifyLink(header); err != nil {
 		return reputation.Errorf(reputation.ReasonBadHeaders, "header %s at height %d: %w", header.Hash, header.Height, err)
 	}
-	if pin := s.pin(); header.Hash == pin.Hash {
+	if header.Hash == h.pin.Hash {
 		h.hasPin = true
-	} else if header.Height == pin.Height {
-		return s.lacksPin(h.peer)
+	} else if header.Height == h.pin.Height {
+		return errLacksPin
 	}
 	if s.displacesRequired(h.peer, header) {
 		return errOvertaken
@@ -378,7 +392,7 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 		return fmt.Errorf("read the state after block %s: %w", hash, errors.Join(ErrInternal, err))
 	}
 	h.started, h.fork, h.state, h.discarded = true, hash, state, 0
-	h.hasPin = state.Tip.Height >= s.pin().Height // The locator has only blocks of the best chain.
+	h.hasPin = state.Tip.Height >= h.pin.Height // The locator has only blocks of the best chain.
 	return nil
 }
 

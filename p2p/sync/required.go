@@ -1,7 +1,6 @@
 package sync
 
 import (
-	"math"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -18,6 +17,7 @@ type lack struct {
 	certified chain.Cursor
 	claimed   uint64    // the height of the peer's final block
 	until     time.Time // then they are checked again in any case
+	isPin     bool      // the required block is pinned by the operator (pin.go)
 }
 
 // displacesRequired reports whether a peer has another header in place of the required block, and
@@ -39,7 +39,7 @@ func (s *Syncer) displacesRequired(p Peer, header *chain.Header) bool {
 
 // noteLack remembers that a peer's headers were of no use while these blocks were required and certified.
 func (s *Syncer) noteLack(p Peer, required, certified chain.Cursor) {
-	s.lacking.Add(p.ID, lack{required, certified, p.Head.Final.Height, s.cfg.Now().Add(retryAfter)})
+	s.lacking.Add(p.ID, lack{required: required, certified: certified, claimed: p.Head.Final.Height, until: s.cfg.Now().Add(retryAfter)})
 	s.cfg.OnChange()
 }
 
@@ -50,27 +50,4 @@ func (s *Syncer) stillLacks(p Peer) bool {
 		return false
 	}
 	return l.required == s.ledger.Required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
-}
-
-// pin returns the block that the operator of a chain without validators has pinned, or zero. Until the ledger has that
-// block, its height is above every other.
-func (s *Syncer) pin() chain.Cursor {
-	if s.cfg.Rules.Params.Validators != nil {
-		return chain.Cursor{}
-	}
-	return s.ledger.Required()
-}
-
-// lacksPin passes over a peer for a while, without blaming it.
-func (s *Syncer) lacksPin(p Peer) error {
-	s.lacking.Add(p.ID, lack{s.ledger.Required(), s.ledger.Certified(), math.MaxUint64, s.cfg.Now().Add(maxWait)})
-	s.cfg.OnChange()
-	return errOvertaken
-}
-
-// hasLackedPin reports whether the last headers of a peer lacked the pinned block. The node does not wait for such a
-// peer, even while it checks them again.
-func (s *Syncer) hasLackedPin(p Peer) bool {
-	l, ok := s.lacking.Peek(p.ID)
-	return ok && l.claimed == math.MaxUint64
 }

@@ -62,7 +62,8 @@ type Ledger interface {
 	Certified() chain.Cursor
 	// Final returns the last final block.
 	Final() chain.Final
-	// Required returns a block that the best chain must contain, or zero.
+	// Required returns a block that the best chain must contain, or zero. On a chain without validators, it is the pinned
+	// block, whose height is math.MaxUint64 while the ledger lacks it.
 	Required() chain.Cursor
 
 	Has(hash chain.Hash) (bool, error)
@@ -236,7 +237,10 @@ func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.
 		p.record = s.cfg.Reputation.Record(p.ID)
 		paused := now.Before(p.record.PausedUntil)
 		switch {
-		case now.Before(p.record.BannedUntil), s.stillLacks(p):
+		case now.Before(p.record.BannedUntil):
+			continue
+		case s.stillLacks(p):
+			next = s.nextPinCheck(p, next)
 			continue
 		case p.Online && !paused:
 			ready = append(ready, p)
@@ -315,7 +319,8 @@ func (s State) MustCatchUp() bool { return s.Proven || s.Claimed }
 func (s *Syncer) State() State {
 	tip := s.ledger.Tip()
 	ready, waiting, _ := s.betterPeers(tip.Head())
-	ready, waiting = slices.DeleteFunc(ready, s.hasLackedPin), slices.DeleteFunc(waiting, s.hasLackedPin)
+	ready = slices.DeleteFunc(ready, s.hasLackedPin)
+	waiting = slices.DeleteFunc(waiting, s.hasLackedPin)
 	better := slices.Concat(ready, waiting)
 	waits := len(better) > 0 && !s.isContradicted(tip.Head())
 	isLinkBusy := waits && s.net.BusyLink() != nil && !s.hasContentPeer(tip.Head())
