@@ -127,7 +127,7 @@ func (a *Admission) beforeTrusted() bool {
 
 // trustedHash returns the newest block that this node knows to be final, or zero.
 func (a *Admission) trustedHash() chain.Hash {
-	if a.node.cfg.Params.Validators != nil && a.beforeTrusted() {
+	if a.node.cfg.Params.Validators != nil && a.beforeTrusted() { // An invitation passes on no pin, which is not final.
 		return a.node.cfg.Trust
 	}
 	return a.node.ledger.Final().Hash

@@ -204,7 +204,7 @@ func (c *catchUp) noteOfBlocks(n *Node) catchUpNote {
 	if voted := n.voted.Load(); voted != nil && n.lacksVotedBlock() != "" {
 		return catchUpNote{Height: voted.Height}
 	}
-	if n.finalizer != nil && n.finalizer.AwaitsTrusted() != "" && n.Refetching() == "" {
+	if n.awaitsTrusted() != "" && n.Refetching() == "" {
 		return catchUpNote{Height: n.reached() + 1}
 	}
 	return catchUpNote{}

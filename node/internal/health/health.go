@@ -76,8 +76,6 @@ func Checks(f *Facts) []Check {
 	}
 	if f.Finality != nil {
 		checks = append(checks, CheckFinality(f))
-	} else if f.holds(condition.AwaitsTrust) {
-		checks = append(checks, f.reported(condition.AwaitsTrust))
 	}
 	if f.validates() && f.Params.HasSchedule() {
 		checks = append(checks, CheckInclusion(f))
