@@ -23,7 +23,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
  *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,
  *   reward: number, timestamp: number, allocations: Record<string, number>,
- *   organisations?: Record<string, string>}} Params
+ *   organisations?: Record<string, string>, validators?: Record<string, number>}} Params
  * @typedef {{origin: string, peer?: string}} Source
  * @typedef {{height: number, hash: string, parent: string, work: string, difficulty: number, timestamp: number,
  *   miner: string, data?: string, tx_count: number, seen: string, source: Source, best: boolean}} BlockInfo

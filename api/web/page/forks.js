@@ -138,15 +138,17 @@ export async function show(app, main, args, signal) {
 }
 
 /**
- * Returns the words that follow the work of a branch. A side branch can have more work only where validators have decided.
+ * Returns the words that follow the work of a branch. A side branch can have more work only where validators or a pin have decided.
  * @param {{best: boolean, behind: bigint}} branch @param {{behind: bigint}[]} all
  * @param {boolean} isCut whether the branches may go on above the listed heights, so that their work cannot be compared
  */
 export function standing({ best, behind }, all, isCut) {
   if (isCut) return best ? ", on the best chain" : ", on a side branch";
-  if (best && all.some((other) => other.behind < 0n)) return ": the validators’ votes make this the best chain";
+  if (best && all.some((other) => other.behind < 0n)) {
+    return traits.validators ? ": the validators’ votes make this the best chain" : ": this is the best chain, although another has more";
+  }
   if (best) return ", the most: this is the best chain";
-  if (behind < 0n) return `, ${rough(Number(-behind))} hashes more, but votes count more than work`;
+  if (behind < 0n) return `, ${rough(Number(-behind))} hashes more, but ${traits.validators ? "votes count more than work" : "the node does not follow it"}`;
   return `, ${rough(Number(behind))} hashes behind`;
 }
 

@@ -26,9 +26,12 @@ export function describe(r, label) {
   const base = BigInt(r.fork_work);
   const [before, after] = [BigInt(r.old.work) - base, BigInt(r.new.work) - base];
   const longer = r.new.length > r.old.length;
-  const isByVotes = after <= before || r.source.origin === "finality";
-  const why = isByVotes
+  const isDespiteWork = after <= before || r.source.origin === "finality";
+  const overruling = traits.validators
     ? "The validators voted for the new one, and their votes count more than work."
+    : "The new one has the block that --trust pins, which counts more than work.";
+  const why = isDespiteWork
+    ? overruling
     : traits.byTurns ? "The new one has more blocks." : `The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.`
       + (longer ? "" : " Work decides, not length.");
   return [
@@ -36,7 +39,7 @@ export function describe(r, label) {
       + `It reverted ${reverted} and added `
       + `${heights(r.fork.height, r.new.length)} (${plural(r.new.length, "block")}).`,
     `Both branches start after block ${count(r.fork.height)}. ${why}`,
-    ...isByVotes ? [] : [`The deciding block was ${origin(r.source, label)}.`],
+    ...isDespiteWork ? [] : [`The deciding block was ${origin(r.source, label)}.`],
   ];
 }
 

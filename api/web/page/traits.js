@@ -3,6 +3,7 @@
 /** The page sets these once, before its first view. It loads itself again if the node changes its chain. */
 export const traits = {
   byTurns: false, // validators take turns, so nobody mines
+  validators: true, // they finalize blocks; without them, only a pinned block outweighs work
   organisations: false, // only their keys write, and they need no coins
   ended: false, // the validators have ended the ledger; the page loads itself again if that changes
   lab: false, // the node is one of lp2pnode lab

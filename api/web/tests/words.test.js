@@ -15,6 +15,7 @@ import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
 import { activeGaps } from "../page/pace.js";
 import { describe, transactionMove, transactionSummary } from "../page/reorg.js";
+import { traits } from "../page/traits.js";
 import { branches, followedTip, layOut, seenBy, tipOf } from "../page/tree.js";
 
 test("a text of another node cannot reorder the line", () => {
@@ -117,6 +118,15 @@ test("the best chain is said to have the most work only if it has", () => {
   assert.deepEqual(words("c"), [", the most: this is the best chain", ", 1 hashes behind"]);
   assert.deepEqual(words("y"), [": the validators’ votes make this the best chain", ", 1 hashes more, but votes count more than work"]);
   assert.deepEqual(words("y", true), [", on the best chain", ", on a side branch"]);
+});
+
+test("without validators, no votes are said to outweigh work", () => {
+  traits.validators = false;
+  const text = describe({ ...REORG, source: { origin: "finality" } }).join(" ");
+  const words = branches(TREE, "y").map((b, _, all) => standing(b, all, false));
+  traits.validators = true;
+  assert.match(text, /the block that --trust pins/);
+  assert.deepEqual(words, [": this is the best chain, although another has more", ", 1 hashes more, but the node does not follow it"]);
 });
 
 test("with validators, the tip of an earlier time is the one that the node followed", () => {
