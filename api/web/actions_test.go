@@ -115,7 +115,7 @@ func TestPayFromThePage(t *testing.T) {
 	b.awaitText("#recent", "70 coins to …"+n.ID()[44:])
 	b.do(chromedp.Click(chromedp.CSS("#coins .button")))
 	b.awaitText(`header [aria-current]`, "Pay")
-	b.awaitText("#nodecoins", "lp2pnode key import miner ")
+	b.awaitText("#nodecoins", "lp2pnode send ADDRESS 10 --node-key")
 	b.view("#/account/" + string(chain.SystemAddress))
 	b.awaitText("main", string(chain.SystemAddress))
 	if eval[bool](b, `document.querySelector('a[href^="#/pay/"]') !== null`) {
@@ -126,7 +126,7 @@ func TestPayFromThePage(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("#makekey")))
 	b.awaitText("main", "Your account has no coins yet")
 	me := chain.Address(eval[string](b, `document.querySelector(".card code").textContent`))
-	b.awaitText("#nodecoins", "lp2pnode send "+string(me)+" 10 --key miner")
+	b.awaitText("#nodecoins", "lp2pnode send "+string(me)+" 10 --node-key")
 	n.send(1, chain.Transaction{To: me, Amount: 1000})
 	n.mine(4, "", 1)
 

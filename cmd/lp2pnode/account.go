@@ -24,7 +24,8 @@ it shows the account that receives the node's block rewards.
 
 With --history, the command lists the account's transactions, the latest first, and the pending ones
 above them. The sender pays the fee. The rewards of blocks between two transactions share a row, and
-payouts of unbonded stake are not listed.
+payouts of unbonded stake are not listed. A payment to the account itself has the direction self, and
+costs only its fee.
 
 On a chain with organisations, the command also shows which organisation the key writes for.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice --history",
@@ -85,7 +86,7 @@ func showRewards(ctx context.Context, c *cli, node *client.Client, status *clien
 		case status.DataDir == "":
 			out.printf("\nThis account belongs to the node's own key, which is on another machine or in memory.\n")
 		default:
-			out.printf("\nThis account belongs to the node's own key. To spend its coins, run:\n\n    %s\n", c.spendRewards(status))
+			out.printf("\nThis account belongs to the node's own key. To spend its coins, run:\n\n    %s\n", c.spendCommand())
 		}
 	})(node.Account(ctx, rewardAddress(status)))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -48,70 +47,6 @@ Commands prompt for the passphrase on the terminal, unless you provide it throug
 or LP2P_PASSPHRASE.`,
 		Example: "  lp2pnode key new",
 	}, newKeyNew(k), newKeyList(k), newKeyShow(k), newKeyExport(k), newKeyImport(k), newKeyAdd(k))
-}
-
-func newKeyList(k *keyring) *cobra.Command {
-	return k.withDataDir(k.withJSON(k.withWide(&cobra.Command{
-		Use:     "list",
-		Short:   "List your keys with their addresses, and their balances if a node answers.",
-		Example: "  lp2pnode key list",
-	})), func(ctx context.Context, _ []string) error {
-		entries, wrong := k.list()
-		if len(entries)+len(wrong) == 0 {
-			fmt.Fprintln(k.err, k.noKey(""))
-		}
-		if err := show(k.cli, printKeys)(k.withBalances(ctx, entries), nil); err != nil || len(wrong) == 0 {
-			return err
-		}
-		return problems(wrong)
-	})
-}
-
-// listedKey is a key with its balance, if that is known.
-type listedKey struct {
-	keys.Entry
-	Balance *uint64 `json:"balance,omitempty"`
-}
-
-// withBalances adds the balances if a node of a chain with coins answers at once, because keys need no node.
-func (k *keyring) withBalances(ctx context.Context, entries []keys.Entry) []listedKey {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	api, err := k.options.clientOfAnyHistory(ctx)
-	var params *chain.Params
-	if err == nil {
-		params, err = api.Genesis(ctx)
-	}
-	listed := make([]listedKey, len(entries))
-	for i, e := range entries {
-		if listed[i].Entry = e; err != nil || !hasCoins(*params) {
-			continue
-		}
-		if account, err := api.Account(ctx, e.Address); err == nil {
-			listed[i].Balance = &account.Balance
-		}
-	}
-	return listed
-}
-
-func printKeys(out *printer, entries []listedKey) {
-	if len(entries) == 0 {
-		return
-	}
-	out.headings("NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY", "BALANCE").abridgeIfNeeded()
-	for _, e := range entries {
-		var balance any = "-"
-		if e.Balance != nil {
-			balance = *e.Balance
-		}
-		out.row(e.Name, e.Address, encryption(e.Entry), whole(dataDirOf(e.Entry)), balance)
-	}
-	if dataDirOf(entries[0].Entry) == dataDirOf(entries[len(entries)-1].Entry) {
-		out.dropColumns("DATA DIRECTORY")
-	}
-	if entries[0].Balance == nil {
-		out.dropColumns("BALANCE")
-	}
 }
 
 func newKeyShow(k *keyring) *cobra.Command {
@@ -261,7 +196,7 @@ func newKeyImport(k *keyring) *cobra.Command {
 		Long: `Import a key from a file. The command accepts age's text format, a libp2p key in base64, an Ed25519
 seed of 64 hex digits, a node.key, or a file from another keys directory. An encrypted key keeps its
 passphrase unless you pass --no-passphrase.`,
-		Example: "  lp2pnode key import miner ~/.local/share/lp2pnode/node.key",
+		Example: "  lp2pnode key import alice alice.age",
 	}, func(ctx context.Context, args []string) error {
 		name, path := args[0], args[1]
 		if err := k.store().CheckName(name); err != nil {
@@ -382,7 +317,7 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client, used chai
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory
 	}
-	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s", account.Balance, k.spendRewards(status))
+	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s", account.Balance, k.spendCommand())
 }
 
 // address returns s if it is an address, and else the address of the key with that name.

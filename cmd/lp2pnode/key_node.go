@@ -75,15 +75,25 @@ func nodeKey(ctx context.Context, node *client.Client) (signingKey, error) {
 		return signingKey{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.Redacted(), err)
 	}
 	key, err := nodekey.Decode(raw, nil)
-	if err == nil && string(key.Address()) != status.PeerID { // A tunnel or a container can have the same path.
-		err = fmt.Errorf("%s has another key than the node at %s: run the command on that node's machine", status.DataDir, node.Redacted())
-	} else if err == nil {
-		err = key.Check(ctx)
-	}
 	if err != nil {
 		return signingKey{}, fmt.Errorf("node key: %w", err)
 	}
-	return signingKey{signer: key.Signer(), address: key.Address(), inAgent: key.IsExternal()}, nil
+	if string(key.Address()) != status.PeerID { // A node behind a tunnel or in a container can have the same path.
+		return signingKey{}, fmt.Errorf("%s has another key than the node at %s: run the command on that node's machine", status.DataDir, node.Redacted())
+	}
+	if err := key.Check(ctx); err != nil {
+		return signingKey{}, fmt.Errorf("node key: %w", err)
+	}
+	return signingKey{signer: key.Signer(), address: key.Address(), inAgent: key.IsExternal(), dataDir: status.DataDir}, nil
+}
+
+// isLocalNode reports whether a text is the address of the node, and that node has its data directory on this machine.
+func isLocalNode(ctx context.Context, node *client.Client, text string) bool {
+	if _, err := chain.ParseAddress(text); err != nil {
+		return false
+	}
+	status, err := localStatus(ctx, node)
+	return err == nil && status.PeerID == text && status.DataDir != ""
 }
 
 // nodeKeyForSSH returns the node key of a data directory in OpenSSH's format, without encryption. Its
@@ -108,12 +118,5 @@ func nodeKeyForSSH(dir string) (chain.Address, string, error) {
 	return key.Address(), string(pem.EncodeToMemory(block)), nil
 }
 
-// spendRewards returns the command with which to spend the coins of a node on this machine.
-func (c *cli) spendRewards(s *client.Status) string {
-	if raw, _ := readInput(filepath.Join(s.DataDir, "node.key"), nil, keys.MaxBytes); nodekey.IsExternal(raw) {
-		return addAgentKey(chain.Address(s.PeerID))
-	}
-	return "lp2pnode send TO AMOUNT --node-key" + c.nodeFlags()
-}
-
-func addAgentKey(a chain.Address) string { return "lp2pnode key add miner --ssh-agent " + string(a) }
+// spendCommand returns the command that spends the coins of a node on this machine.
+func (c *cli) spendCommand() string { return "lp2pnode send TO AMOUNT --node-key" + c.nodeFlags() }

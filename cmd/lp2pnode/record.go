@@ -57,6 +57,7 @@ who have no node, and --proof writes it as a single HTML file that they can open
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait until the record is settled, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID` to --fee. Pass all to raise all of them.")
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Resume your interrupted or dropped record or payment with this `ID`. Pass all to resume all records.")
+	cmd.Flags().Bool("node-key", false, "With --resume or --replace, sign with the key of the node on this machine.")
 	r.batch.addFlags(cmd)
 	r.proof.target.addFlag(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
@@ -84,6 +85,9 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 			return err
 		}
 		return r.continueSent(ctx)
+	}
+	if r.useNodeKey {
+		return usagef("--node-key is only for --resume and --replace: sign a new record with one of your keys")
 	}
 	q, err := r.newRequest(cmd, args)
 	if err != nil {

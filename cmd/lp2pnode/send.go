@@ -34,14 +34,11 @@ func newSend(c *cli) *cobra.Command {
 		Use:     "send TO AMOUNT",
 		Short:   "Send coins to an address, or to one of your keys by name.",
 		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending + aboutSystemAccount,
-		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
+		Example: "  lp2pnode send alice 100\n  lp2pnode send alice 5 --node-key\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
-	nodePays := cmd.Flags().Bool("node-key", false, "Pay with the key of the node on this machine, which has the coins that it has mined.")
+	cmd.Flags().Bool("node-key", false, "Pay with the key of the node on this machine, which receives its rewards by default.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
-		if s.nodePays = *nodePays; s.nodePays && s.keyName != "" {
-			return usagef("use either --key or --node-key")
-		}
 		to, err := s.keys.address(args[0])
 		if err != nil {
 			return err
@@ -81,7 +78,7 @@ type sender struct {
 	needsReceipt bool   // the command uses the receipt, even if its job writes none
 	continues    bool   // it resumes or replaces transactions, so the outbox has even a payment
 	asNode       bool   // without --key, the node's own key signs
-	nodePays     bool   // --node-key
+	useNodeKey   bool   // --node-key
 
 	planned       int  // transactions of a job that sends in several calls
 	budgetChecked bool // by warnOfBudget
@@ -100,6 +97,10 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 	c.withSettings(withPurpose(c.withAPI(cmd), toSign), func(ctx context.Context, args []string) (err error) {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
+		}
+		s.useNodeKey, _ = cmd.Flags().GetBool("node-key") // Only send and record have it.
+		if s.useNodeKey && s.keyName != "" {
+			return usagef("--key and --node-key do not go together: leave out one of them")
 		}
 		if s.node, err = c.options.client(ctx); err != nil {
 			return err
@@ -183,7 +184,11 @@ func (s *sender) nothingSent(ctx context.Context, err error) error {
 
 // resumeCommand returns the command that continues a record, or all.
 func (s *sender) resumeCommand(id string) string {
-	return fmt.Sprintf("lp2pnode record --resume %s --wait --key %s%s", id, s.key.Address(), s.keys.nodeFlags())
+	key := "--key " + string(s.key.Address())
+	if s.useNodeKey { // An imported copy of that key may have another outbox.
+		key = "--node-key"
+	}
+	return fmt.Sprintf("lp2pnode record --resume %s --wait %s%s", id, key, s.keys.nodeFlags())
 }
 
 // prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.
@@ -231,21 +236,19 @@ func (s *sender) outboxDir() string {
 
 // loadKey gets the rules and the key.
 func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) {
-	if s.nodePays || s.asNode && s.keyName == "" {
-		if s.key, err = nodeKey(ctx, s.node); err != nil {
-			return err
-		}
-		if s.nodePays && s.key.inAgent {
-			return usagef("the node's key is not in its directory: run %s, and pass --key miner instead", addAgentKey(s.key.Address()))
-		}
-		if err := s.survey(ctx, s.key.Address()); err != nil {
-			return err
-		}
-		return s.checkReceiver(ctx, t)
+	if s.useNodeKey || s.asNode && s.keyName == "" {
+		return s.loadNodeKey(ctx, t)
 	}
 	entry, err := s.keys.choose(s.keyName)
+	// Advice about a transaction, also that of the node, names the key by its address.
+	if isMissingKey(err) && isLocalNode(ctx, s.node, s.keyName) {
+		return s.loadNodeKey(ctx, t)
+	}
 	if errors.Is(err, errNoKey) && hasLedgerEnded(ctx, s.node) { // A new key would not help.
 		return errors.New("the ledger has ended, and takes no more records: name a node of the next ledger with --data-dir or --api")
+	}
+	if errors.Is(err, errNoKey) && s.continues {
+		return s.keys.noKey(cmp.Or(s.keys.keysElsewhere(), "if the node's own key has signed the transaction, add --node-key"))
 	}
 	if errors.Is(err, errNoKey) && t.Amount > 0 {
 		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node, ""))
@@ -260,6 +263,17 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 	}
 	s.key, err = s.keys.open(ctx, entry)
 	return err
+}
+
+// loadNodeKey is loadKey for the node's own key.
+func (s *sender) loadNodeKey(ctx context.Context, t *chain.Transaction) (err error) {
+	if s.key, err = nodeKey(ctx, s.node); err != nil {
+		return err
+	}
+	if err := s.survey(ctx, s.key.Address()); err != nil {
+		return err
+	}
+	return s.checkReceiver(ctx, t)
 }
 
 // checkReceiver asks whether to pay an address that is new to the chain and to the user. An

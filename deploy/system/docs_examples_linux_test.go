@@ -31,25 +31,25 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
 	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestFirstHourInOneHome, TestTutorialAdmitsAFifthOrganisation
-	`^lp2pnode .*:9480`,                           // TestClusterOfContainers
-	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
-	`^curl .*:8080/`,                              // the tests of examples/registry, TestApplicationOnItsPageWorks
-	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe
-	`^npm install `,                               // TestProgramsVerifyReceiptsAsWritten
-	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
-	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
-	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
-	`journal-\*`,                                  // TestJournalIsRecorded
-	`^psql |postgresql-(\*|recorded)`,             // TestPostgreSQLIsRecorded
-	`clerk`,                                       // TestSSHAgentSignsRecordsAndOrders
-	`^git clone REPOSITORY `,                      // the tests run in a clone
+	`^lp2pnode .*:9480`,            // TestClusterOfContainers
+	`^LP2P_CONFIG=\S+$`,            // a line of /etc/default/lp2pnode, not a command
+	`^curl .*:8080/`,               // the tests of examples/registry, TestApplicationOnItsPageWorks
+	`^curl .*:9474/v1/records`,     // TestPagesRecordByServe
+	`^npm install `,                // TestProgramsVerifyReceiptsAsWritten
+	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
+	`^lp2pnode validator adopt`,    // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
+	`validator\.key|--node-key-agent|export --node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
+	`journal-\*`,                      // TestJournalIsRecorded
+	`^psql |postgresql-(\*|recorded)`, // TestPostgreSQLIsRecorded
+	`clerk`,                           // TestSSHAgentSignsRecordsAndOrders
+	`^git clone REPOSITORY `,          // the tests run in a clone
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
 // fast.
 var examples = strings.NewReplacer(
 	"2026-03 --until 2026-03", "$SINCE --until $UNTIL", " KEY ", " $KEY ",
-	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
+	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "send ADDRESS", "send $NODE",
 	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
 	"config check FILE", "config check node.toml", "/mnt/large/", "~/large/",
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
@@ -111,6 +111,8 @@ func (r *reader) prepare(page, line string) {
 	case has("/tcp/9472/ws"):
 		r.stop()
 		r.output("rm -f ~/our-lab/{members,group}.json") // it leaves the group, so that the next node may connect
+	case has("lp2pnode send ADDRESS"):
+		r.set("NODE", r.status("").PeerID)
 	case page == "docs/classroom.md" && line == "lp2pnode forks":
 		r.forkAndHeal()
 	case has("lab run lesson.toml"):

@@ -146,7 +146,7 @@ func TestNodeKeyMovesToAnAgentThatHangsAndReturns(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	p := loopbackParty(t, "north", t.TempDir())
-	p.output("lp2pnode genesis new --chain-id test --consensus authority --interval 200ms --validator " + defaultData + " genesis.json")
+	p.output("lp2pnode genesis new --chain-id test --consensus authority --interval 200ms --reward 1 --validator " + defaultData + " genesis.json")
 	address := strings.TrimSpace(p.output("lp2pnode validator address"))
 	m := &manual{t: t, values: map[string]string{"12D3KooW…": address}, typed: map[string]bool{}}
 	record := "lp2pnode record --text $RANDOM --receipt $RANDOM.json"
@@ -170,6 +170,7 @@ func TestNodeKeyMovesToAnAgentThatHangsAndReturns(t *testing.T) {
 	p.until("lp2pnode status", "final")
 	p.output(record)
 	p.says("lp2pnode key import miner "+defaultData+"/node.key", 2, "key add miner --ssh-agent")
+	p.says("lp2pnode send default 1 --node-key --wait", 0, "from +"+address)
 
 	if err := agent.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)

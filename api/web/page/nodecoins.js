@@ -35,7 +35,7 @@ export function nodeBalance(status, signal) {
 }
 
 /**
- * Shows the commands that spend the node's coins, if it has any. Whoever reaches the page could spend them if the node
+ * Shows the command that spends the node's coins, if it has any. Whoever reaches the page could spend them if the node
  * signed for it.
  * @param {HTMLElement} place @param {Status} status @param {string} to the receiver, or "" @param {AbortSignal} signal
  */
@@ -45,12 +45,12 @@ export async function showHowToSpend(place, status, to, signal) {
   const { balance } = await get("/v1/accounts/" + address, signal);
   if (balance === 0) return fill(place);
   const isNodeKey = address === status.peer_id;
-  const path = (status.data_dir ?? "DATA_DIR") + "/node.key";
-  const quoted = /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+  const dir = status.data_dir ?? "";
+  const quoted = /^[\w./-]+$/.test(dir) ? dir : `'${dir.replaceAll("'", "'\\''")}'`;
+  const keyFlags = isNodeKey ? "--node-key" + (dir && " --data-dir " + quoted) : "--key " + address;
   fill(place, section(`This node has ${plural(balance, "coin")}`, "",
     h("p", {}, "The node never signs for this page, because anybody who can open the page could then spend its coins. ",
-      isNodeKey ? "To send some, run these commands on the node’s machine:"
+      isNodeKey ? "To send some, run this command on the node’s machine:"
         : "Its rewards go to another key. To send some, run this command where you keep that key:"),
-    isNodeKey && h("p", {}, copyable("lp2pnode key import miner " + quoted)),
-    h("p", {}, copyable(`lp2pnode send ${to || "ADDRESS"} ${Math.min(balance, 10)} --key ${isNodeKey ? "miner" : address}`))));
+    h("p", {}, copyable(`lp2pnode send ${to || "ADDRESS"} ${Math.min(balance, 10)} ${keyFlags}`))));
 }
