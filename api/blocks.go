@@ -338,9 +338,6 @@ func (h *handlers) revertedTransactions(ctx context.Context, blocks []client.Blo
 				return nil, err
 			}
 			t := client.RevertedTransaction{ID: tx.ID(), Was: client.Location{Height: info.Height, Index: uint64(i), Block: info.Hash}, State: client.TxState(s.State)}
-			if tx.To != "" {
-				t.From, t.To, t.Amount = tx.From, tx.To, tx.Amount
-			}
 			if s.State == ledger.TxIncluded {
 				t.Now = new(client.Location(s.Location))
 			}

@@ -177,10 +177,6 @@ type RevertedTransaction struct {
 	Was   Location   `json:"was" doc:"in the reverted branch"`
 	State TxState    `json:"state" enum:"pending,included,replaced,expired,unknown" doc:"now"`
 	Now   *Location  `json:"now,omitempty" doc:"set if it is included"`
-
-	From   chain.Address `json:"from,omitempty" doc:"set for a payment"`
-	To     chain.Address `json:"to,omitempty" doc:"set for a payment"`
-	Amount uint64        `json:"amount,omitempty"`
 }
 
 // Reorgs returns the latest reorgs, at most limit.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 )
 
 // defaultHistoryRows leaves room on a screen of 24 lines for the rows above the table, a note and the prompt.
@@ -38,16 +38,17 @@ func printAccountHistory(out *printer, h accountHistory) {
 	out.row("address", h.Address)
 	out.row("balance", h.Balance)
 	out.printf("\n")
+	hasText := slices.ContainsFunc(h.Entries, func(e payments.Entry) bool { return e.Data != "" })
 	if len(h.Entries) == 0 {
 		out.printf("The node knows of no payment from or to this account.\n")
 	} else {
-		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION", "TEXT").abridge("WHEN", "FEE")
+		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION", "TEXT").abridge("WHEN", "FEE", "TRANSACTION")
 	}
 	for _, e := range h.Entries {
 		when := ago(time.UnixMilli(int64(e.Timestamp)))
-		text := shorten(e.Data, 400)
-		if out.isAbridged() && utf8.RuneCountInString(text) > textColumns {
-			text = fmt.Sprintf("%.*s…", textColumns-1, text)
+		text := shorten(e.Data, maxTextLetters)
+		if out.isAbridged() {
+			text = screen.Truncate(text, textColumns)
 		}
 		if e.Kind == client.HistoryMined {
 			out.row(when, e.Kind, count(e.Blocks, "block"), e.Amount, "-", confirmationsOf(e), "-", "")
@@ -55,8 +56,9 @@ func printAccountHistory(out *printer, h accountHistory) {
 			out.row(when, e.Kind, cmp.Or(e.Counterparty, "(a record)"), e.Amount, e.Fee, confirmationsOf(e), e.ID, text)
 		}
 	}
-	if len(h.Entries) > 0 && !slices.ContainsFunc(h.Entries, func(e payments.Entry) bool { return e.Data != "" }) {
+	if len(h.Entries) > 0 && !hasText {
 		out.dropColumns("TEXT")
+		out.abridge("WHEN")
 	}
 	if h.HasMore {
 		out.printf("\nThere are older entries, which a higher --limit shows.\n")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,11 +37,28 @@ func TestAccountListsPaymentsForBothSides(t *testing.T) {
 	d.want("account", exitUsage, "name one of your keys after the command: alice, bob\n$")
 }
 
+func TestHistoryShowsTextsAndPaymentsToOneself(t *testing.T) {
+	p := newPayer(t)
+	p.succeed("send default 5 --fee 2 --text invoice-17")
+	if got := p.succeed("account --history"); !regexp.MustCompile(`TEXT\n.* self +\w+ +5 +2 +pending +\w+ +invoice-17\n`).MatchString(got) {
+		t.Errorf("want the kind and the text, got\n%s", got)
+	}
+	if got := p.succeed("account --history --json"); !regexp.MustCompile(`(?s)"kind": "self".*"data": "invoice-17"`).MatchString(got) {
+		t.Errorf("want the kind and the text, got\n%s", got)
+	}
+}
+
 func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
+	for _, text := range []string{"", "tea", strings.Repeat("年度报告", 20), strings.Repeat("\x1b", 16)} {
+		checkHistoryFitsAScreen(t, text)
+	}
+}
+
+func checkHistoryFitsAScreen(t *testing.T, text string) {
 	h := accountHistory{Account: &client.Account{Address: someAddress}, History: payments.History{HasMore: true, Unsearched: 7}}
 	for range defaultHistoryRows {
 		h.Entries = append(h.Entries, payments.Entry{
-			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true,
+			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true, Data: text,
 		})
 	}
 	got := printedAt(80, func(out *printer) { printAccountHistory(out, h) })

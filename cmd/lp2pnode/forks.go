@@ -11,13 +11,14 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/peernames"
 )
 
 // forkReport is what the command forks shows.
 type forkReport struct {
 	Blocks []client.BlockInfo `json:"blocks"`
-	Reorgs []client.Reorg     `json:"reorgs"`
+	Reorgs []payments.Reorg   `json:"reorgs"`
 
 	final  chain.Cursor // the last final block; zero on a chain without validators
 	miners peernames.Names
@@ -38,7 +39,8 @@ which is called a reorg. On a chain with validators, a finalized block counts mo
 
 In a reorg, the node reverts the blocks of the old branch. Their transactions return to the mempool,
 unless the new branch has them or conflicts with them, as in a double spend. The command says what
-has become of them, and names those that are lost.`,
+has become of them, and names those that are lost. For a lost payment, it shows the amount, both
+parties and the text.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
 	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
@@ -48,28 +50,12 @@ has become of them, and names those that are lost.`,
 			return err
 		}
 		report := &forkReport{Blocks: blocks}
-		report.Reorgs, err = latestReorgs(ctx, node)
+		report.Reorgs, err = payments.Reorgs(ctx, node)
 		if err == nil && !c.json {
 			err = report.askStatus(ctx, c, node)
 		}
 		return show(c, printForks)(report, err)
 	})
-}
-
-// latestReorgs returns the last ten reorgs with their blocks and transactions, which the node's list leaves out.
-func latestReorgs(ctx context.Context, node *client.Client) ([]client.Reorg, error) {
-	reorgs, err := node.Reorgs(ctx, 10)
-	if err != nil {
-		return nil, err
-	}
-	for i, listed := range reorgs {
-		whole, err := node.Reorg(ctx, listed.Number)
-		if err != nil {
-			return nil, err
-		}
-		reorgs[i] = *whole
-	}
-	return reorgs, nil
 }
 
 // askStatus adds what only the text for people needs.
@@ -118,7 +104,7 @@ func printForks(out *printer, r *forkReport) {
 	out.printf("\nReorgs, the latest first:\n")
 	for _, e := range r.Reorgs {
 		when := e.At.Local().Format(time.DateTime)
-		why := whySwitched(e)
+		why := whySwitched(e.Reorg)
 		if e.Source.Origin == chain.FromFinality && !r.hasValidators {
 			why = "The node switched to the branch with the block of --trust."
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -25,7 +26,7 @@ func TestForksAreDescribed(t *testing.T) {
 		block(4, "a", "", true), block(5, "A", "a", true), block(5, "b", "a", false),
 		block(6, "B", "A", true), block(6, "c", "b", false), block(6, "d", "b", false),
 	}}
-	report.Reorgs = []client.Reorg{{Fork: chain.Cursor{Height: 4}, Old: client.Branch{Length: 1}, New: client.Branch{Length: 2}}}
+	report.Reorgs = []payments.Reorg{{Fork: chain.Cursor{Height: 4}, Old: client.Branch{Length: 1}, New: client.Branch{Length: 2}}}
 	var b strings.Builder
 	if err := printTo(&b, printForks, report); err != nil {
 		t.Fatal(err)
@@ -85,18 +86,20 @@ func TestForksSaysWhatHasDecidedAndWhereABranchBegins(t *testing.T) {
 }
 
 func TestForksSaysWhatHasBecomeOfRevertedTransactions(t *testing.T) {
-	reorg := func(length, txCount uint64, states ...client.TxState) client.Reorg {
-		e := client.Reorg{Old: client.Branch{Length: length, Blocks: []client.BlockInfo{{}, {TxCount: txCount}}}}
+	reorg := func(length, txCount uint64, states ...client.TxState) payments.Reorg {
+		e := payments.Reorg{Old: client.Branch{Length: length, Blocks: []client.BlockInfo{{}, {TxCount: txCount}}}}
 		for i, state := range states {
-			e.Transactions = append(e.Transactions, client.RevertedTransaction{ID: chain.Hash{0xa0 + byte(i)}, State: state})
+			e.Transactions = append(e.Transactions, payments.Reverted{ID: chain.Hash{0xa0 + byte(i)}, State: state})
 		}
 		return e
 	}
 	const replaced = client.StateReplaced
 	mixed := reorg(2, 5, client.StateUnknown, client.StateExpired, replaced, client.StatePending, client.StateIncluded)
 	many := reorg(2, 4, replaced, replaced, replaced, replaced)
+	paid := reorg(2, 1, replaced)
+	paid.Transactions[0].Payment = &payments.Payment{From: someAddress, To: someAddress, Amount: 37, Data: "\n" + strings.Repeat("x", 99)}
 	for name, row := range map[string]struct {
-		reorg client.Reorg
+		reorg payments.Reorg
 		width int
 		want  string
 	}{
@@ -105,11 +108,13 @@ func TestForksSaysWhatHasBecomeOfRevertedTransactions(t *testing.T) {
 		"a full branch": {reorg(2, 9, client.StatePending), 80, `had 9 transactions\. Of the first 1: 1 waiting in the mempool\.$`},
 		"each fate": {mixed, 80, `blocks had 5 transactions: 1 on the best chain again, 1 waiting in the mempool, 1 replaced by another transaction, ` +
 			`1 dropped from the mempool, 1 no longer known\. a20000…0+ is replaced by another transaction\. a1\S+ is dropped [^.]+\. a0\S+ is no longer known\.$`},
-		"many on a terminal": {many, 80, `a1\S+ is replaced by another transaction\. --wide lists the other 2 that are lost\.$`},
-		"many in a pipe":     {many, 0, `a30{62} is replaced by another transaction\.$`},
+		"many on a terminal":      {many, 80, `a1\S+ is replaced by another transaction\. --wide lists the other 2 that are lost\.$`},
+		"a payment on a terminal": {paid, 80, `It had paid 37 coins from …\w+ to …\w+\. Its text was "\\nx{39}… \(100 bytes\)"\.$`},
+		"a payment in a pipe":     {paid, 0, `It had paid 37 coins from \w{52} to \w{52}\. Its text was "\\nx{99}"\.$`},
+		"many in a pipe":          {many, 0, `a30{62} is replaced by another transaction\.$`},
 	} {
 		got := printedAt(row.width, func(out *printer) {
-			printForks(out, &forkReport{Blocks: []client.BlockInfo{{Best: true}}, Reorgs: []client.Reorg{row.reorg}})
+			printForks(out, &forkReport{Blocks: []client.BlockInfo{{Best: true}}, Reorgs: []payments.Reorg{row.reorg}})
 		})
 		if !regexp.MustCompile(row.want).MatchString(strings.Join(strings.Fields(got), " ")) {
 			t.Errorf("%s: want %s, got\n%s", name, row.want, got)

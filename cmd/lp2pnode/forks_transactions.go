@@ -1,33 +1,40 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
 )
 
 // maxLostLines is how many lost transactions of a reorg a terminal gets without --wide.
 const maxLostLines = 3
 
+const (
+	maxTextLetters     = 400 // of a transaction's text, except in JSON
+	maxAbridgedLetters = 40  // of a lost payment's text, on a terminal without --wide
+)
+
 // fates has the words of the web UI for the states of reverted transactions.
 var fates = []struct {
-	state  client.TxState
-	words  string
-	isLost bool
+	state client.TxState
+	words string
 }{
-	{client.StateIncluded, "on the best chain again", false},
-	{client.StatePending, "waiting in the mempool", false},
-	{client.StateReplaced, "replaced by another transaction", true},
-	{client.StateExpired, "dropped from the mempool", true},
-	{client.StateUnknown, "no longer known", true},
+	{client.StateIncluded, "on the best chain again"},
+	{client.StatePending, "waiting in the mempool"},
+	{client.StateReplaced, "replaced by another transaction"},
+	{client.StateExpired, "dropped from the mempool"},
+	{client.StateUnknown, "no longer known"},
 }
 
 // describeReverted says what has become of the transactions of a reorg, and adds a line for each lost one. It returns
 // nothing if the reverted blocks were empty.
-func describeReverted(out *printer, e client.Reorg) []string {
+func describeReverted(out *printer, e payments.Reorg) []string {
+	textLimit := maxTextLetters
+	if out.isAbridged() {
+		textLimit = maxAbridgedLetters
+	}
 	var counts, lost []string
 	for _, fate := range fates {
 		n := 0
@@ -36,8 +43,8 @@ func describeReverted(out *printer, e client.Reorg) []string {
 				continue
 			}
 			n++
-			if fate.isLost {
-				lost = append(lost, out.shortened(tx.ID.String()+" is "+fate.words+"."+describePayment(tx)))
+			if tx.IsLost() {
+				lost = append(lost, out.shortened(tx.ID.String()+" is "+fate.words+"."+describePayment(tx.Payment))+describeText(tx.Payment, textLimit))
 			}
 		}
 		if n > 0 {
@@ -56,7 +63,7 @@ func describeReverted(out *printer, e client.Reorg) []string {
 
 // summarizeReverted returns the sentence around the counts of the fates. A node lists only the last blocks of a long
 // branch, and only their first transactions.
-func summarizeReverted(e client.Reorg, counts []string) string {
+func summarizeReverted(e payments.Reorg, counts []string) string {
 	total := 0
 	for _, b := range e.Old.Blocks {
 		total += int(b.TxCount)
@@ -79,29 +86,18 @@ func summarizeReverted(e client.Reorg, counts []string) string {
 	return fmt.Sprintf("%s had %s%s: %s.", blocks, count(total, "transaction"), listed, strings.Join(counts, ", "))
 }
 
-// describePayment returns a sentence with a space before it, or "" for a record.
-func describePayment(tx client.RevertedTransaction) string {
-	if tx.To == "" {
+// describePayment returns a sentence about a lost payment with a space before it, or "" for nil.
+func describePayment(p *payments.Payment) string {
+	if p == nil {
 		return ""
 	}
-	return fmt.Sprintf(" It had paid %s from %s to %s.", count(tx.Amount, "coin"), tx.From, tx.To)
+	return fmt.Sprintf(" It had paid %s from %s to %s.", count(p.Amount, "coin"), p.From, p.To)
 }
 
-// findReverted returns the transaction of the latest reorgs that an ID or its abbreviation stands for, or nil unless there
-// is exactly one. The node has no index of them, and a failed search only costs a detail.
-func findReverted(ctx context.Context, node *client.Client, text string) (found *client.RevertedTransaction) {
-	pattern, isAbbreviation := abbrev.Parse(abbrev.Transaction, text)
-	reorgs, _ := latestReorgs(ctx, node)
-	for _, e := range reorgs {
-		for _, tx := range e.Transactions {
-			switch id := tx.ID.String(); {
-			case id != text && !(isAbbreviation && pattern.Matches(id)):
-			case found == nil:
-				found = &tx
-			case found.ID != tx.ID:
-				return nil
-			}
-		}
+// describeText is like describePayment for the payment's text. The quotation marks keep the sender's words apart from ours.
+func describeText(p *payments.Payment, maxLetters int) string {
+	if p == nil || p.Data == "" {
+		return ""
 	}
-	return found
+	return fmt.Sprintf(" Its text was %q.", shorten(p.Data, maxLetters))
 }

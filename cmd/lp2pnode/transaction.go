@@ -12,6 +12,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 )
@@ -23,7 +25,8 @@ func newTx(c *cli) *cobra.Command {
 		Use:   "tx ID",
 		Short: "Show the state of a transaction, or wait for its confirmation.",
 		Long: `Show whether a transaction is pending, included in a block, replaced, expired or unknown. The ID may
-be abbreviated as in the lists, or to a prefix.
+be abbreviated as in the lists, or to a prefix. If one of the last ten reorgs has lost a payment, the
+command also shows its amount, both parties and its text.
 
 With --wait, the command waits until the transaction has the given number of confirmations, or until
 it is finalized. On a chain with validators, no node ever reverts a finalized block. Under rules 2,
@@ -41,9 +44,7 @@ what has become of it.`,
 		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
 		if errors.Is(err, errNoMatch) {
-			if lost := findReverted(ctx, node, args[0]); lost != nil {
-				id, err = lost.ID, nil
-			}
+			id, err = c.lostTransactionID(ctx, node, args[0], err)
 		}
 		if err != nil {
 			return err
@@ -59,7 +60,7 @@ what has become of it.`,
 			if isRefused() {
 				return err
 			}
-			return fmt.Errorf("%w; to send it without the risk of a second copy, run %s, with --key unless your default key has signed it", err, c.resumeCommandOf(id))
+			return fmt.Errorf("%w; to send it without the risk of a second copy, run %s, with --key or --node-key unless your default key has signed it", err, c.resumeCommandOf(id))
 		}
 		var status *client.TxStatus
 		if confirmations > 0 {
@@ -72,32 +73,73 @@ what has become of it.`,
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
-		var lost *client.RevertedTransaction
-		if err == nil && status.Transaction.IsZero() {
-			lost = findReverted(ctx, node, id.String())
+		if err != nil {
+			return err
 		}
-		if lost != nil && lost.State == client.StateReplaced { // After a restart, the mempool has forgotten that.
-			status.State = lost.State
-		}
-		text := func(out *printer, s *client.TxStatus) {
+		report := newTxReport(ctx, node, status)
+		text := func(out *printer, r txReport) {
+			s := r.TxStatus
 			printTx(out, s, hasOrganisations(ctx, node))
-			if lost != nil {
-				out.row("reverted", fmt.Sprintf("A reorg has taken it out of block %d.%s", lost.Was.Height, describePayment(*lost)))
+			if lost := r.Reverted; lost != nil {
+				out.row("reverted", fmt.Sprintf("A reorg has taken it out of block %d.", lost.Was.Height)+describePayment(lost.Payment)+describeText(lost.Payment, maxTextLetters))
 			}
 			printTheft(ctx, out, node, s)
 			if isDropped := s.State == client.StateExpired || s.State == client.StateReplaced; isDropped && !isRefused() {
-				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))
+				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key or --node-key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))
 			}
 		}
-		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
+		if err := show(c, text)(report, nil); err != nil || report.State != client.StateUnknown {
 			return err
 		}
 		if status.Behind != "" {
 			c.settings.warnings.discard()
 			return notYet(node, "transaction "+id.String(), status.Behind)
 		}
+		if report.Reverted != nil {
+			return withAdvice(fmt.Errorf("the node at %s has lost transaction %s in a reorg", node.Redacted(), id))
+		}
 		return withAdvice(fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api", node.Redacted(), id))
 	})
+}
+
+// txReport is what the command tx shows. A lost payment stays out of the field transaction, so that no script takes it for paid.
+type txReport struct {
+	*client.TxStatus
+	Reverted *payments.Reverted `json:"reverted,omitempty"`
+}
+
+// newTxReport adds to a status what the latest reorgs know about a transaction that the node no longer has.
+func newTxReport(ctx context.Context, node *client.Client, status *client.TxStatus) txReport {
+	if !status.Transaction.IsZero() {
+		return txReport{TxStatus: status}
+	}
+	lost, _ := payments.FindLost(ctx, node, func(id chain.Hash) bool { return id == status.ID }) // The status is true without it.
+	if len(lost) == 0 {
+		return txReport{TxStatus: status}
+	}
+	if status.State == client.StateUnknown { // The mempool forgets a replacement at a restart, but the reorg still shows it.
+		status.State = lost[0].State
+	}
+	return txReport{TxStatus: status, Reverted: &lost[0]}
+}
+
+// lostTransactionID expands an abbreviation among the transactions that the latest reorgs have lost, which the node's own
+// search leaves out. If there is none, it returns noMatch.
+func (c *cli) lostTransactionID(ctx context.Context, node *client.Client, text string, noMatch error) (chain.Hash, error) {
+	pattern, _ := abbrev.Parse(abbrev.Transaction, text) // The node has searched for it already.
+	lost, err := payments.FindLost(ctx, node, func(id chain.Hash) bool { return pattern.Matches(id.String()) })
+	if len(lost) == 0 {
+		return chain.Hash{}, cmp.Or(err, noMatch)
+	}
+	result := abbrev.Result{Complete: true}
+	for _, tx := range lost {
+		result.Matches = append(result.Matches, abbrev.Match{Kind: abbrev.Transaction, ID: tx.ID.String()})
+	}
+	id, err := c.onlyMatch(result, text, "at "+node.Redacted(), abbrev.Transaction)
+	if err != nil {
+		return chain.Hash{}, err
+	}
+	return parseID(id)
 }
 
 // resumeCommandOf is sender.resumeCommand for a transaction that the node no longer has, so that its key is not known.
@@ -185,7 +227,7 @@ func printTransaction(out *printer, tx *chain.Transaction, organisation string, 
 	}
 	out.row("nonce", tx.Nonce)
 	if tx.Data != "" {
-		out.row("data", shorten(tx.Data, 400))
+		out.row("data", shorten(tx.Data, maxTextLetters))
 	}
 }
 

@@ -309,7 +309,7 @@ func TestWaitEndsIfTheNodeDoesNotKnowTheTransaction(t *testing.T) {
 // TestWaitExplainsWhyItStops checks one line for each state.
 func TestWaitExplainsWhyItStops(t *testing.T) {
 	id, other := chain.Hash{1}, chain.Hash{2}
-	advice := fmt.Sprintf("; to send it without the risk of a second copy, run lp2pnode record --resume %s --wait --api 'URL', with --key unless your default key has signed it", id)
+	advice := fmt.Sprintf("; to send it without the risk of a second copy, run lp2pnode record --resume %s --wait --api 'URL', with --key or --node-key unless your default key has signed it", id)
 	for _, row := range []struct{ status, want string }{
 		{
 			fmt.Sprintf(`"state":"replaced","replaced_by":%q,"detail":"it has lost"`, other),

@@ -1,4 +1,5 @@
-// Package payments lists what an account has sent, received and mined, from the mempool and the history of a node.
+// Package payments lists what an account has sent, received and mined, from the mempool and the history of a node. It
+// also finds the payments that reorgs have lost.
 package payments
 
 import (
@@ -142,9 +143,11 @@ func (e Entry) takesReward() bool { return e.Kind == client.HistoryMined && e.Bl
 
 func entryOf(id chain.Hash, tx client.Transaction, account chain.Address) Entry {
 	e := Entry{Kind: client.HistorySent, ID: id, Counterparty: tx.To, Amount: tx.Amount, Fee: tx.Fee}
-	if tx.From != account {
-		e.Kind, e.Counterparty = client.HistoryReceived, tx.From
-	} else if tx.To == account {
+	switch {
+	case tx.From != account:
+		e.Kind = client.HistoryReceived
+		e.Counterparty = tx.From
+	case tx.To == account:
 		e.Kind = kindSelf
 	}
 	if tx.To != "" {
