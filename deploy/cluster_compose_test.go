@@ -42,6 +42,37 @@ func checkPlainUp(t *testing.T, c *cluster) {
 	}
 }
 
+// checkAddedMiners scales the service miner up and away again, which must not touch the named miners.
+func checkAddedMiners(t *testing.T, c *cluster) {
+	named := c.containers(t, miners...)
+	c.must(t, "up", "-d", "--scale", "miner=2")
+	added := c.containers(t, "miner")
+	if len(added) != 2 {
+		t.Fatalf("want two containers of miner, got %v", added)
+	}
+	const dataVolume = `{{range .Mounts}}{{if eq .Destination "/data"}}{{.Name}}{{end}}{{end}}`
+	volumes := strings.Fields(c.docker(t, append([]string{"inspect", "-f", dataVolume}, added...)...))
+	defer func() { // The cluster's removal does not find the volumes of containers that are gone.
+		if _, err := c.exec(append([]string{"docker", "volume", "rm"}, volumes...)...); err != nil {
+			t.Error(err)
+		}
+	}()
+	all, _ := c.await(t, "two more miners on the chain of the others", append(added, named[0]), func(all []*client.Status) bool {
+		return !slices.ContainsFunc(all, func(s *client.Status) bool { return !s.Mining || s.Peers == 0 || s.Genesis != all[2].Genesis })
+	})
+
+	c.must(t, "up", "-d")
+	running := strings.Fields(c.docker(t, "ps", "-q", "--filter=label=com.docker.compose.project="+c.project))
+	if !slices.Equal(slices.Sorted(slices.Values(running)), slices.Sorted(slices.Values(named))) {
+		t.Errorf("want only the named miners, in their first containers %v, got %v", named, running)
+	}
+	for i, volume := range volumes {
+		if key := c.docker(t, "run", "--rm", "--network=none", "-v", volume+":/data", c.image, "validator", "address"); !strings.Contains(key, all[i].PeerID) {
+			t.Errorf("want the key of %s in its volume, got %s", all[i].PeerID, key)
+		}
+	}
+}
+
 // checkExec runs the commands that docs/first-network.md passes to the containers.
 func checkExec(t *testing.T, c *cluster) {
 	first := c.containers(t, "miner1")[0]

@@ -27,7 +27,7 @@ func (c *cluster) configure(t *testing.T, environment map[string]string) {
 	variables := map[string]string{"LP2P_REACH": "false"}
 	maps.Copy(variables, environment)
 	services := map[string]any{}
-	for _, name := range append([]string{"node", "node1", "node2", "node3", "node4"}, miners...) {
+	for _, name := range append([]string{"miner", "node", "node1", "node2", "node3", "node4"}, miners...) {
 		services[name] = map[string]any{"dns": []string{"127.0.0.1"}, "environment": variables}
 	}
 	raw, err := json.Marshal(map[string]any{"services": services}) // JSON is YAML

@@ -156,6 +156,7 @@ func checkCluster(t *testing.T, c *cluster) {
 		{"a plain up builds the image, and starts only the miners", checkPlainUp},
 		{"the image has only the program, and does not run as root", checkImage},
 		{"a block of one miner reaches the other two over TCP", checkMiners},
+		{"added miners join, and leave their keys behind", checkAddedMiners},
 		{"the manual's commands query, pause and pay", checkExec},
 		{"four validators make blocks final", checkFinal},
 		{"a visitor joins both networks by their published ports", checkVisitors},
