@@ -86,7 +86,7 @@ func showRewards(ctx context.Context, c *cli, node *client.Client, status *clien
 		case status.DataDir == "":
 			out.printf("\nThis account belongs to the node's own key, which is on another machine or in memory.\n")
 		default:
-			out.printf("\nThis account belongs to the node's own key. To spend its coins, run:\n\n    %s\n", c.spendCommand())
+			out.printf("\nThis account belongs to the node's own key. To spend its coins, run:\n\n    %s\n", c.spendCommand(status.DataDir))
 		}
 	})(node.Account(ctx, rewardAddress(status)))
 }

@@ -317,7 +317,7 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client, used chai
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory
 	}
-	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s", account.Balance, k.spendCommand())
+	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s", account.Balance, k.spendCommand(status.DataDir))
 }
 
 // address returns s if it is an address, and else the address of the key with that name.

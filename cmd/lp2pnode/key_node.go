@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/sshagent"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
@@ -118,5 +119,21 @@ func nodeKeyForSSH(dir string) (chain.Address, string, error) {
 	return key.Address(), string(pem.EncodeToMemory(block)), nil
 }
 
-// spendCommand returns the command that spends the coins of a node on this machine.
-func (c *cli) spendCommand() string { return "lp2pnode send TO AMOUNT --node-key" + c.nodeFlags() }
+// namesOtherDirectory reports whether the user may mean the node key of another directory than dir. A variable or a
+// configuration file that names no node's directory only says where the user's own keys are.
+func (o *options) namesOtherDirectory(dir string) bool {
+	namesNode := o.isFlag("data-dir") || o.given("data-dir") && isOfNode(o.node.DataDir)
+	return namesNode && !userdir.Same(o.node.DataDir, dir)
+}
+
+// nodeKeyFlags is nodeFlags for a suggested command that signs with the node key in dir.
+func (c *cli) nodeKeyFlags(dir string) string {
+	flags := " --node-key" + c.givenFlags("api")
+	if c.options.given("data-dir") {
+		flags += " --data-dir " + shellQuote(dir)
+	}
+	return flags
+}
+
+// spendCommand returns the command that spends the coins of the node that has a directory on this machine.
+func (c *cli) spendCommand(dir string) string { return "lp2pnode send TO AMOUNT" + c.nodeKeyFlags(dir) }

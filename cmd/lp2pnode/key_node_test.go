@@ -41,14 +41,46 @@ func TestNodeKeySignsOnlyWhenItIsNamed(t *testing.T) {
 	p.refuse("record --text mine --node-key", exitUsage, "only for --resume and --replace")
 	p.refuse("record --resume all", exitUsage, "add --node-key")
 	p.succeed(send + " --node-key")
-	p.succeed(send + " --key " + string(p.address))
+	p.refuse(send+" --key "+string(p.address), exitUsage, "with --node-key instead")
+	p.refuse("record --text mine --key "+string(p.address), exitUsage, "with --node-key instead")
+	p.succeed("record --text nonce-1 --key " + string(p.address))
 	if printed := p.succeed("send " + string(keys.Generate().Address()) + " 1 --node-key"); !strings.Contains(printed, "nobody has used") {
 		t.Errorf("want a warning about the receiver, got:\n%s", printed)
 	}
 	write(t, filepath.Join(p.cfg.DataDir, "node.key"), keys.Generate().Text())
 	p.refuse(send+" --node-key", exitFailure, "has another key than the node")
-	if got := p.copies("mine"); got != 2 {
-		t.Errorf("want two payments, got %d", got)
+	if got := p.copies("mine"); got != 1 {
+		t.Errorf("want one payment, got %d", got)
+	}
+}
+
+func TestNodeKeyIsThatOfTheNamedDirectory(t *testing.T) {
+	p := newMinerWithoutKeys(t)
+	send := "send " + string(p.rich()) + " 5 --text mine"
+	other := t.TempDir()
+	p.refuse(send+" --node-key --data-dir "+other, exitUsage, "has its key in "+p.cfg.DataDir)
+	write(t, filepath.Join(other, "node.key"), keys.Generate().Text())
+	p.env[1] = "LP2P_DATA_DIR=" + other
+	p.refuse(send+" --node-key", exitUsage, "LP2P_DATA_DIR names "+other)
+
+	_, printed := p.run(t.Context(), send)
+	_, advised, _ := strings.Cut(printed, "send TO AMOUNT")
+	p.succeed(send + advised)
+	if got := p.copies("mine"); got != 1 {
+		t.Errorf("want one payment, got %d", got)
+	}
+}
+
+func TestContinuingWithAnotherKeyNamesTheNodeKey(t *testing.T) {
+	p := newMinerWithoutKeys(t)
+	id := hexID.FindString(p.succeed("send " + string(p.rich()) + " 5 --node-key"))
+	for _, name := range []string{"alice", "bob"} { // One key is chosen without --key, and two are not.
+		p.succeed("key new --no-passphrase " + name)
+		for _, line := range []string{"record --fee 1 --replace ", "record --wait=false --resume "} {
+			if status, printed := p.run(t.Context(), line+id); status == exitSuccess || !strings.Contains(printed, "--node-key") {
+				t.Errorf("%s: want a refusal that names --node-key, got status %d:\n%s", line, status, printed)
+			}
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -89,6 +90,7 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 	if r.useNodeKey {
 		return usagef("--node-key is only for --resume and --replace: sign a new record with one of your keys")
 	}
+	r.fillsGap = strings.HasPrefix(r.text, "nonce-")
 	q, err := r.newRequest(cmd, args)
 	if err != nil {
 		return err
@@ -230,6 +232,9 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 		return r.library.Replace(ctx, opts, id, t.Fee)
 	})
 	if len(results) == 0 && err != nil {
+		if !client.MayPass(err) && r.needsNodeKey(ctx, id) {
+			return fmt.Errorf("%w; it is the node's own key, so pass --node-key", err)
+		}
 		return r.explainBalance(ctx, err)
 	}
 	if which != "all" {
@@ -259,6 +264,16 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 		err = r.repeatToContinue(ctx, err)
 	}
 	return errors.Join(err, revoked.err("transaction"), shown)
+}
+
+// needsNodeKey reports whether a transaction is from the node of this machine, while the command signs with another key.
+func (r *recorder) needsNodeKey(ctx context.Context, id chain.Hash) bool {
+	own := r.surveyed.status
+	if own == nil || own.DataDir == "" || own.PeerID == string(r.key.Address()) {
+		return false
+	}
+	status, err := r.sender.node.Transaction(ctx, id)
+	return err == nil && !status.Transaction.IsZero() && string(status.Transaction.From) == own.PeerID
 }
 
 // confirmContinued is confirmRelease for transactions that keep their nonces, so that only one with the missing nonce

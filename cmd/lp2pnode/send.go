@@ -77,6 +77,7 @@ type sender struct {
 	once         bool   // see client.SendOptions
 	needsReceipt bool   // the command uses the receipt, even if its job writes none
 	continues    bool   // it resumes or replaces transactions, so the outbox has even a payment
+	fillsGap     bool   // it sends the record that a node advises for a missing nonce
 	asNode       bool   // without --key, the node's own key signs
 	useNodeKey   bool   // --node-key
 
@@ -184,11 +185,11 @@ func (s *sender) nothingSent(ctx context.Context, err error) error {
 
 // resumeCommand returns the command that continues a record, or all.
 func (s *sender) resumeCommand(id string) string {
-	key := "--key " + string(s.key.Address())
+	flags := " --key " + string(s.key.Address()) + s.keys.nodeFlags()
 	if s.useNodeKey { // An imported copy of that key may have another outbox.
-		key = "--node-key"
+		flags = s.keys.nodeKeyFlags(s.key.dataDir)
 	}
-	return fmt.Sprintf("lp2pnode record --resume %s --wait %s%s", id, key, s.keys.nodeFlags())
+	return fmt.Sprintf("lp2pnode record --resume %s --wait%s", id, flags)
 }
 
 // prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.
@@ -240,15 +241,22 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 		return s.loadNodeKey(ctx, t)
 	}
 	entry, err := s.keys.choose(s.keyName)
-	// Advice about a transaction, also that of the node, names the key by its address.
 	if isMissingKey(err) && isLocalNode(ctx, s.node, s.keyName) {
-		return s.loadNodeKey(ctx, t)
+		// Advice about an earlier transaction, also that of the node, names the key by its address.
+		if s.continues || s.fillsGap || s.asNode {
+			return s.loadNodeKey(ctx, t)
+		}
+		return usagef("--key names the node's own key: to pay with it, run lp2pnode send with --node-key instead")
 	}
 	if errors.Is(err, errNoKey) && hasLedgerEnded(ctx, s.node) { // A new key would not help.
 		return errors.New("the ledger has ended, and takes no more records: name a node of the next ledger with --data-dir or --api")
 	}
+	const orNodeKey = "if the node's own key has signed the transaction, add --node-key"
 	if errors.Is(err, errNoKey) && s.continues {
-		return s.keys.noKey(cmp.Or(s.keys.keysElsewhere(), "if the node's own key has signed the transaction, add --node-key"))
+		return s.keys.noKey(cmp.Or(s.keys.keysElsewhere(), orNodeKey))
+	}
+	if errors.Is(err, errSeveralKeys) && s.continues {
+		return fmt.Errorf("%w; %s", err, orNodeKey)
 	}
 	if errors.Is(err, errNoKey) && t.Amount > 0 {
 		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node, ""))
@@ -269,6 +277,10 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 func (s *sender) loadNodeKey(ctx context.Context, t *chain.Transaction) (err error) {
 	if s.key, err = nodeKey(ctx, s.node); err != nil {
 		return err
+	}
+	if o := s.keys.options; s.useNodeKey && o.namesOtherDirectory(s.key.dataDir) {
+		return usagef("%s names %s, but the node at %s has its key in %s: name the directory and the API of the same node",
+			o.values["data-dir"].at("data-dir"), o.node.DataDir, s.node.Redacted(), s.key.dataDir)
 	}
 	if err := s.survey(ctx, s.key.Address()); err != nil {
 		return err

@@ -47,8 +47,11 @@ func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
 }
 
 // nodeFlags returns the flags that chose the node and the keys, for a suggested command.
-func (c *cli) nodeFlags() (flags string) {
-	for _, name := range []string{"api", "data-dir"} {
+func (c *cli) nodeFlags() string { return c.givenFlags("api", "data-dir") }
+
+// givenFlags returns as flags those of the named settings that the user has given.
+func (c *cli) givenFlags(names ...string) (flags string) {
+	for _, name := range names {
 		o := c.options
 		if o == nil || !o.given(name) {
 			continue
