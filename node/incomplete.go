@@ -23,6 +23,9 @@ import (
 // or a verification of it would be mistaken for one of the whole chain.
 var ErrIncomplete = errors.New("the node has only a part of the chain")
 
+// ErrNotCaughtUp is the case of ErrIncomplete in which a stopped node had not reached its peers, or the block of Config.Trust.
+var ErrNotCaughtUp = fmt.Errorf("%w", ErrIncomplete)
+
 // catchUpFile exists in a data directory while its node lacks a part of the chain. It tells the
 // commands that read the directory of a stopped node, which have no peers to ask.
 const catchUpFile = datadir.CatchUpName
@@ -86,7 +89,7 @@ func checkComplete(fs vfs.FS, dir string, reached uint64) error {
 		return fmt.Errorf("%w: the store in %s was damaged, and the node has not finished fetching the chain again; let it run until the repair has ended (lp2pnode help repair)", ErrIncomplete, dir)
 	}
 	if reached < readCatchUpNote(fs, dir).Height {
-		return fmt.Errorf("%w: it was stopped before it had caught up with its peers; let it run until it has, or remove %s if no node has the rest", ErrIncomplete, fs.PathJoin(dir, catchUpFile))
+		return fmt.Errorf("%w: it was stopped before it had caught up with its peers; let it run until it has, or remove %s if no node has the rest", ErrNotCaughtUp, fs.PathJoin(dir, catchUpFile))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // A hint says which flag or command helps against an error of a library, and which exit status the
@@ -63,6 +64,7 @@ var hints = []hint{
 	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation; only the first node of a new ledger starts with --members-only alone"), exitFailure},
 	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
 	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},
+	{wraps(node.ErrNotCaughtUp), advise("if it runs with --trust, first check that hash, because a node never catches up with a mistyped one"), exitFailure},
 	{wraps(nodeerr.ErrMinerAddress), advise("remove --miner-address"), exitFailure},
 	{wraps(nodeerr.ErrNoValidators), advise("see lp2pnode chain rollback --help"), exitFailure},
 	{wraps(recovery.ErrNotEnded), advise("if the quorum is lost, start the node and leave out --reopen"), exitFailure},
