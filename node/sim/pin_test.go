@@ -168,9 +168,9 @@ func TestNodeOnTheWrongBranchReachesThePinAfterARollback(t *testing.T) {
 
 func TestPinHoldsOnlyWhileItIsSet(t *testing.T) {
 	withBranches(t, nil, func(t *testing.T, s *pinScene) {
-		for range 2 { // The second time, the node has stored the rival's blocks.
+		for _, newBlocks := range []int{1, 1, 0} { // The node has stored none of the rival's blocks, then some, and then all.
 			s.restartPinned(s.honest, s.pin, s.rival)
-			s.grow(s.rival, 1, 10*time.Second)
+			s.grow(s.rival, newBlocks, 10*time.Second)
 			time.Sleep(10 * time.Second)
 			if tip := s.honest.Ledger().Tip().Tip; tip.Hash != s.pin {
 				t.Fatalf("want the pinned block, got block %d %s", tip.Height, tip.Hash)
