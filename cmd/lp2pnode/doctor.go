@@ -79,6 +79,10 @@ func (c *cli) prepareDoctor(ctx context.Context) (doctor.Config, error) {
 		if c.options, err = s.optionsExceptAPI(); err != nil {
 			return doctor.Config{}, err
 		}
+		if c.options.isFlag("data-dir") {
+			return doctor.Config{}, usagef("%s names %s, but no node of %s runs there: leave out either that setting or --data-dir",
+				c.options.values["api"].at("api"), named.Redacted(), c.options.node.DataDir)
+		}
 		c.options.node.DataDir = ""
 		return doctor.Config{Node: c.options.node, Named: named, Certificate: c.options.access.checkCertificate}, nil
 	}

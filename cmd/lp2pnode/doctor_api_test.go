@@ -45,7 +45,7 @@ func TestDoctorExaminesTheNodeThatAPINames(t *testing.T) {
 	}{
 		{second, exitSuccess, "^node +ok +" + second + ": chain second "},
 		{hostPort(second), exitSuccess, "^node +ok +" + second + ": chain second "},
-		{second + " --data-dir " + dir, exitSuccess, "^node +ok +" + second + ": chain second "},
+		{second + " --data-dir " + dir, exitUsage, "--api names " + second + ", but no node of .* runs there"},
 		{second + genesisOfFirst, exitUsage, "has chain second, but .* is another one"},
 		{closed, exitFailure, "^node +problem +" + closed + ".*LP2P_TOKEN"},
 		{hostPort(closed), exitFailure, "^node +problem +" + closed + ".*LP2P_TOKEN"},
@@ -64,4 +64,6 @@ func TestDoctorExaminesTheNodeThatAPINames(t *testing.T) {
 	}
 	d.env = append(d.env, "LP2P_TOKEN="+token)
 	d.want("doctor --api "+closed, exitSuccess, ": chain closed ")
+	d.env = append(d.env, "LP2P_API="+second)
+	d.want("doctor --data-dir "+dir, exitUsage, "LP2P_API names "+second)
 }
