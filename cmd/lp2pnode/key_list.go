@@ -19,7 +19,7 @@ var balancesTimeout = 2 * time.Second
 const fullKeyListWidth = 100
 
 func newKeyList(k *keyring) *cobra.Command {
-	return k.withDataDir(k.withJSON(k.withWide(onlyReads(&cobra.Command{
+	return k.withDataDir(k.withAPI(k.withWide(onlyReads(&cobra.Command{
 		Use:     "list",
 		Short:   "List your keys, with their balances if a node answers.",
 		Example: "  lp2pnode key list",

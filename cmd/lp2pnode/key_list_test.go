@@ -26,6 +26,7 @@ func TestKeyListHasBalancesOnlyIfANodeWithCoinsGivesAll(t *testing.T) {
 	empty := regexp.MustCompile(`12D3\w+`).FindString(p.succeed("key new empty --no-passphrase"))
 	d.want("key list", exitSuccess, `BALANCE\ndefault +\w+ +no +50\nempty +\w+ +no +0\n$`)
 	d.want("key list --json", exitSuccess, `"balance": 50.*"balance": 0`)
+	d.want("key list --api off", exitSuccess, withoutBalances)
 
 	target, err := url.Parse(strings.TrimPrefix(p.env[0], "LP2P_API="))
 	p.check(err)
@@ -40,6 +41,7 @@ func TestKeyListHasBalancesOnlyIfANodeWithCoinsGivesAll(t *testing.T) {
 	d.want("key list", exitSuccess, withoutBalances)
 	proxy.Close()
 	d.want("key list", exitSuccess, withoutBalances)
+	d.want("key list --api "+target.String(), exitSuccess, "BALANCE")
 }
 
 func TestBalancesLeaveRoomForWholeAddresses(t *testing.T) {

@@ -120,7 +120,7 @@ func TestNoCommandTakesAnotherChainForThatOfTheNamedDirectory(t *testing.T) {
 	d.want("key new default --no-passphrase", exitSuccess, "address")
 
 	shows := map[string]string{ // These work on the directory itself.
-		"backup @backup": "union", "chain export @export": "union", "chain verify": "union",
+		"backup @backup": "union", "chain export @export": "union", "chain verify": "union", "key list": "ENCRYPTED\n",
 		"chain explain " + genesisHash(union).String():             "tx_root",
 		"doctor --api " + strings.TrimPrefix(other.url, "http://"): "no node of this chain runs here",
 	}
