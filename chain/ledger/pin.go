@@ -43,7 +43,7 @@ func (l *Ledger) adoptPin() error {
 		err = l.finality.moveTo(info.Header.Cursor(), nil)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot follow the trusted block (check the hash in --trust): %w", err)
+		return fmt.Errorf("cannot follow the trusted block (check its hash): %w", err)
 	}
 	l.finality.setRequired(info.Header.Cursor())
 	l.changed.send()

@@ -29,7 +29,7 @@ var mayNameFlags = []string{
 	"bootstrap/remembered.go", "bootstrap/wanted.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
 	"node/founding.go", "node/internal/health/*.go", "node/internal/condition/table.go", "internal/problems/problems.go",
 	"node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go", "node/internal/hashlimit/hashlimit.go",
-	"node/mining.go", "node/guests.go", "p2p/guests.go",
+	"node/mining.go", "node/pin.go", "node/guests.go", "p2p/guests.go",
 	// Command lines that are data.
 	"internal/group/ballot/open.go", "internal/group/founding/state.go", "internal/records/sendhook/command.go", "node/nodetest/nodetest.go",
 	// Errors of applications, which report does not see. They are about the node's flags.

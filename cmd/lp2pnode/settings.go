@@ -95,7 +95,7 @@ func (o *options) settings() []setting {
 		{"genesis", "FILE", "", "Initialize a new data directory with this genesis file instead of the built-in chain lan.", text(o.setGenesis)},
 		{"predecessor", "GENESIS", "", "Name the genesis file of an earlier ledger, so that the web UI can check the receipts of that ledger. Repeat the flag for each earlier ledger.", field{kindFiles, o.setPredecessors}},
 		{"share-genesis", "", "true", "Hand out the genesis file, so that a new node needs only this node's address. A node never does so if it admits only members, requires a token for reading, or has a chain with organisations.", boolean(&n.ShareGenesis)},
-		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. With validators, get the hash of a recently finalized block from a source that you trust. On a mined chain, it pins any block, and the node refuses every branch without it, however much work that has.", text(o.setTrust)},
+		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. With validators, get the hash of a recently finalized block from a source that you trust. On a mined chain, it pins any block, and the node refuses every chain without it, however much work that has.", text(o.setTrust)},
 		{"name", "NAME", "", "Give the node a name of up to 32 bytes. It is shown to peers, and appears in the node's blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Discover nodes of the same chain on the local network with mDNS.", boolean(&n.MDNS)},
 		{"reach", "", "true", "Use NAT traversal to reach nodes on other networks, and act as a relay for nodes that need one.", boolean(&n.Reach)},
