@@ -61,6 +61,7 @@ func scenes() []scene {
 		of("public API", playPublicAPI, condition.PublicAPI),
 		of("removed organisation", playRemovedOrganisation, condition.MemberRemains, condition.Removed),
 		of("unknown trusted block", playUnknownTrustedBlock, condition.AwaitsTrust, condition.NoQuorum),
+		of("lost source of certificates", playLostSourceOfCertificates, condition.FetchingCertificates),
 		of("late upgrade", playLateUpgrade, condition.Outdated),
 		of("two histories", playTwoHistories, condition.Conflict),
 		of("absent validator", playAbsentValidator,
@@ -475,6 +476,26 @@ func playUnknownTrustedBlock(w *witness) {
 	s.Leave(s.Nodes[0])
 	time.Sleep(5 * time.Second)
 	w.sees(n, condition.NoQuorum) // A lookup still names the trusted block.
+}
+
+// A new node has made its tip final, and its only peer leaves before it has sent the earlier certificates.
+func playLostSourceOfCertificates(w *witness) {
+	s := newIdleLedger(w, 1, 1)
+	validator, n := s.Nodes[0], s.Nodes[1]
+	s.Leave(n)
+	for range 5 {
+		s.awaitReceipt(validator, s.Record(0), time.Minute)
+	}
+	n.loseDisk()
+	s.Restart(n)
+	for began := time.Now(); n.Ledger().Final().Seq == 0; time.Sleep(100 * time.Microsecond) { // awaitCause would miss the round trip
+		if time.Since(began) > time.Minute {
+			w.Fatal("the new node has no final block")
+		}
+	}
+	s.Leave(validator)
+	time.Sleep(5 * time.Second)
+	w.sees(n, condition.FetchingCertificates)
 }
 
 func playLateUpgrade(w *witness) {
