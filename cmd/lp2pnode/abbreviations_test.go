@@ -116,6 +116,8 @@ func TestLookupsListCandidatesAndNameTheirBound(t *testing.T) {
 				fmt.Fprintf(w, `{"id":%q,"state":"expired"}`, one)
 			case r.URL.Path == "/v1/lookup":
 				fmt.Fprintf(w, `{"matches":[%s],"complete":%t}`, c.matches, c.complete)
+			case r.URL.Path == "/v1/reorgs":
+				fmt.Fprint(w, `[]`)
 			default:
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusNotFound)
