@@ -2,7 +2,9 @@ package finalizer
 
 import (
 	"context"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,6 +126,29 @@ func TestGapOfAnEarlierRunCountsOnlyIfItsSearchIsResumed(t *testing.T) {
 		s.requireSearch(0, false)
 		s.finalizer.ResumeSearch()
 		s.requireSearch(0, true)
+	})
+}
+
+func TestSearchCoversTheNewestGapBesideAnOlderOne(t *testing.T) {
+	inSearch(t, func(s *searcher) {
+		s.miss(3, time.Millisecond)
+		s.requireSearch(0, true)
+		s.miss(3, 3*time.Second)
+		s.requireSearch(SearchTimeout-time.Second, true)
+		s.requireSearch(2*time.Second, true) // The second gap has begun the timeout anew.
+		s.requireSearch(SearchTimeout, false)
+	})
+}
+
+func TestNodeWithoutAGapNeverWarnsOfOne(t *testing.T) {
+	inSearch(t, func(s *searcher) {
+		var log strings.Builder
+		s.finalizer.log = slog.New(slog.NewTextHandler(&log, nil))
+		s.miss(1, time.Millisecond)
+		s.requireSearch(2*SearchTimeout, false)
+		if log.Len() > 0 {
+			t.Errorf("got %s", &log)
+		}
 	})
 }
 
