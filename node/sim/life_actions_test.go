@@ -89,6 +89,7 @@ func (l *life) healthy() *Node {
 
 func (l *life) makeBackup() {
 	n := l.healthy()
+	l.awaitComplete(n)
 	must(n.Node.Backup(l.t.Context(), "/backup", nil))
 	l.backup, l.backedUp = vfs.NewMem(), slices.Clone(l.team)
 	must(vfs.Clone(n.disk, l.backup, "/backup", "/copy"))
@@ -100,6 +101,7 @@ func (l *life) makeExport() {
 	l.export = [2]bytes.Buffer{}
 	n := l.healthy()
 	synctest.Wait()
+	l.awaitComplete(n)
 	must(0, n.Node.Export(l.t.Context(), &l.export[0], &l.export[1], nil))
 }
 
@@ -301,4 +303,9 @@ func (l *life) recover() {
 	l.settle()
 	l.keepAnOwner()
 	l.fillTeam()
+}
+
+// awaitComplete waits until a node that has just joined or returned has fetched its certificates, and can be copied.
+func (l *life) awaitComplete(n *Node) {
+	l.await("a complete chain", time.Minute, func() bool { return n.Node.Incomplete() == nil })
 }

@@ -25,6 +25,7 @@ func (l *life) endLedger() {
 	l.check()
 
 	keeper := l.pick(l.team)
+	l.awaitComplete(keeper)
 	must(keeper.Node.Backup(l.t.Context(), "/archive", nil))
 	for _, n := range l.Running() {
 		l.Leave(n)

@@ -74,6 +74,7 @@ func (l *life) leaveForYears() {
 	a := absence{Node: n, until: time.Now().Add(time.Duration(1+l.rng.IntN(8)) * year)}
 	if l.rng.IntN(2) == 0 {
 		a.backup = vfs.NewMem()
+		l.awaitComplete(n)
 		must(n.Node.Backup(l.t.Context(), "/backup", nil))
 		must(vfs.Clone(n.disk, a.backup, "/backup", "/copy"))
 	}
