@@ -118,7 +118,7 @@ func TestPinDoesNotMakeABlockValid(t *testing.T) {
 	overspends := w.grow("overspends", "a", w.pay("alice", "bob", 0, 5000))
 	w.mustFetch("overspends") // A side branch is not executed.
 	_, err := ledger.Open(w.store, w.rules, ledger.Config{Pin: overspends.Hash})
-	if !errors.Is(err, chain.ErrInvalidState) || !strings.Contains(err.Error(), "check the hash") {
+	if !errors.Is(err, chain.ErrInvalidState) || !strings.Contains(err.Error(), "check its hash") {
 		t.Errorf("want the broken rule and advice, got %v", err)
 	}
 	w.requireBest("g a b c")
