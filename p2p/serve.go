@@ -203,12 +203,16 @@ func (s *server) answer(a *answer, request any) (err error) {
 	return err
 }
 
-// storedBlock returns the bytes of a block, or nil if the ledger does not have it.
+// storedBlock returns the bytes of a block, or nil if the ledger does not have it. It calls Has only after
+// a failed read, because Has decodes the header and verifies its signature.
 func storedBlock(l Ledger, hash chain.Hash) ([]byte, error) {
+	if raw, err := l.RawBlock(hash); err == nil {
+		return raw, nil
+	}
 	if known, err := l.Has(hash); err != nil || !known {
 		return nil, err
 	}
-	return l.RawBlock(hash)
+	return l.RawBlock(hash) // It may have arrived meanwhile.
 }
 
 // answer writes the lines of one answer, up to its limit.

@@ -58,11 +58,9 @@ func (r *Reader) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("read heights from %d: %w", from+1, err)
 	}
-	headers := make([][]byte, len(hashes))
-	for i, hash := range hashes {
-		if headers[i], err = r.store.RawHeader(hash); err != nil {
-			return nil, fmt.Errorf("read header of %s: %w", hash, err)
-		}
+	headers, err := r.store.RawHeaders(hashes)
+	if err != nil {
+		return nil, fmt.Errorf("read headers from %d: %w", from+1, err)
 	}
 	return headers, nil
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -81,6 +82,11 @@ func (s *Store) RawHeader(hash chain.Hash) ([]byte, error) {
 		value, err := v.header(hash)
 		return value.header, err
 	})
+}
+
+// RawHeaders is RawHeader for many blocks, and takes much less time for each.
+func (s *Store) RawHeaders(hashes []chain.Hash) ([][]byte, error) {
+	return read(s, func(v view) ([][]byte, error) { return v.rawHeaders(hashes) })
 }
 
 // RawBlock returns a block's canonical bytes; ErrNotFound.
@@ -344,6 +350,37 @@ func load[T any](v view, key []byte, decode func(key, value []byte) (T, error)) 
 
 func (v view) header(h chain.Hash) (headerValue, error) {
 	return load(v, hashKey(headerRow, h), decodeHeaderValue)
+}
+
+// rawHeaders reads the rows in the order of their keys with one iterator, which opens each table only once.
+func (v view) rawHeaders(hashes []chain.Hash) (headers [][]byte, err error) {
+	it, err := v.db.NewIter(&pebble.IterOptions{LowerBound: []byte{headerRow}, UpperBound: after(headerRow)})
+	if err != nil {
+		return nil, fmt.Errorf("read rows: %w", pebbledb.Classify(err))
+	}
+	defer it.Close() // Each row's error is checked below.
+	order := make([]int, len(hashes))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return hashes[a].Compare(hashes[b]) })
+	headers = make([][]byte, len(hashes))
+	for _, i := range order {
+		key := hashKey(headerRow, hashes[i])
+		if !it.SeekPrefixGE(key) && it.Error() == nil {
+			return nil, fmt.Errorf("%s: %w", rowName(key), ErrNotFound)
+		}
+		value, err := it.ValueAndErr()
+		if err := cmp.Or(it.Error(), err); err != nil {
+			return nil, fmt.Errorf("read row %s: %w", rowName(key), pebbledb.Classify(err))
+		}
+		row, err := decodeHeaderValue(key, value)
+		if err != nil {
+			return nil, err
+		}
+		headers[i] = bytes.Clone(row.header)
+	}
+	return headers, nil
 }
 
 func (v view) info(h chain.Hash) (BlockInfo, error) {

@@ -166,7 +166,7 @@ func (f *fork) Has(hash chain.Hash) (bool, error) {
 
 // RawBlock implements p2p.Ledger.
 func (f *fork) RawBlock(hash chain.Hash) ([]byte, error) {
-	if block := f.find(hash); block != nil {
+	if block := f.find(hash); block != nil && f.body != nil {
 		return f.body(block), nil
 	}
 	return f.Ledger.RawBlock(hash)
