@@ -95,20 +95,20 @@ func parsePosition(name, s string) (*store.TxPos, error) {
 }
 
 func (h *handlers) historyEntry(ctx context.Context, reader *blockReader, a chain.Address, at store.Location) (client.HistoryEntry, error) {
-	b, err := reader.read(ctx, at.Block)
-	if err != nil {
-		return client.HistoryEntry{}, err
+	info, err := reader.store.BlockInfo(at.Block)
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return client.HistoryEntry{}, fmt.Errorf("read block %s: %w", at.Block, err)
 	}
-	e := client.HistoryEntry{Location: client.Location(at), Timestamp: b.Timestamp}
-	if e.Balance, err = reader.balance(a); err != nil {
+	header := &info.Header
+	e := client.HistoryEntry{Location: client.Location(at), Timestamp: header.Timestamp}
+	if e.Balance, err = reader.balance(at.Block, a); err != nil {
 		return e, err
 	}
-	if at.Index == uint64(len(b.Transactions)) { // the miner's reward comes after the transactions
-		e.Kind, e.Reward = client.HistoryMined, h.node.Rules().Params.RewardAt(b.Height)
-		for _, tx := range b.Transactions {
-			e.Reward += tx.Fee
-		}
-		return e, nil
+	if at.Index == header.TxCount { // the miner's reward comes after the transactions
+		fees, size, err := reader.store.Fees(header)
+		reader.bytes += size
+		e.Kind, e.Reward = client.HistoryMined, h.node.Rules().Params.RewardAt(header.Height)+fees
+		return e, err
 	}
 	_, tx, err := reader.transaction(ctx, at)
 	if err != nil {
@@ -206,8 +206,10 @@ func (h *handlers) withConfirmations(list []mention) []mention {
 type blockReader struct {
 	store *store.Store
 	last  *chain.Block
-	diff  chain.Diff // of last, once balance has read it
-	bytes int        // of all blocks read
+	bytes int // of all blocks read
+
+	diff   chain.Diff // that balance has read last
+	diffOf chain.Hash
 
 	shared *atomic.Pointer[chain.Block] // the last block of other readers; may be nil
 }
@@ -223,7 +225,7 @@ func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, 
 	if err != nil {
 		return nil, fmt.Errorf("read block %s: %w", hash, err)
 	}
-	r.last, r.diff, r.bytes = b, nil, r.bytes+len(b.Raw())
+	r.last, r.bytes = b, r.bytes+len(b.Raw())
 	return b, nil
 }
 
@@ -239,15 +241,15 @@ func (r *blockReader) decode(hash chain.Hash) (*chain.Block, error) {
 	return b, err
 }
 
-// balance returns the balance of an account after the last block read. It returns nil if the block did not
-// change the account, or has just left the best chain.
-func (r *blockReader) balance(a chain.Address) (*uint64, error) {
-	if r.diff == nil {
-		diff, err := r.store.UndoData(r.last.Hash)
+// balance returns the balance of an account after a block. It returns nil if the block did not change
+// the account, or has just left the best chain. All calls of one reader must name the same account.
+func (r *blockReader) balance(block chain.Hash, a chain.Address) (*uint64, error) {
+	if r.diffOf != block {
+		diff, err := r.store.UndoDataOf(block, a)
 		if err != nil && !errors.Is(err, store.ErrNotFound) {
-			return nil, fmt.Errorf("read what block %s changed: %w", r.last.Hash, err)
+			return nil, fmt.Errorf("read what block %s changed: %w", block, err)
 		}
-		r.diff = diff
+		r.diff, r.diffOf = diff, block
 	}
 	for _, c := range r.diff {
 		if c.Address == a {

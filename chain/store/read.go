@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
@@ -152,6 +153,41 @@ func (s *Store) Account(a chain.Address) (chain.Account, error) {
 func (s *Store) UndoData(hash chain.Hash) (chain.Diff, error) {
 	return read(s, func(v view) (chain.Diff, error) { return v.undo(hash) })
 }
+
+// UndoDataOf is UndoData for a caller that needs only one account. It may leave out the others.
+func (s *Store) UndoDataOf(hash chain.Hash, a chain.Address) (chain.Diff, error) {
+	public, err := a.Key()
+	if err != nil {
+		return nil, fmt.Errorf("read account: %w", err)
+	}
+	return read(s, func(v view) (chain.Diff, error) {
+		return load(v, hashKey(undoRow, hash), func(key, value []byte) (chain.Diff, error) { return decodeDiffOf(public, key, value) })
+	})
+}
+
+// Fees returns the sum of the fees in a block, and the size of its transactions, without decoding them.
+func (s *Store) Fees(h *chain.Header) (sum uint64, size int, err error) {
+	if h.TxCount == 0 {
+		return 0, 0, nil
+	}
+	key := hashKey(bodyRow, h.Hash)
+	body, err := read(s, func(v view) ([]byte, error) { return v.get(key) })
+	if err != nil {
+		return 0, 0, required(key, err)
+	}
+	var count uint64
+	for _, after, found := bytes.Cut(body, beforeFee); found; _, after, found = bytes.Cut(after, beforeFee) {
+		sum += canonical.NewScanner(after).Integer()
+		count++
+	}
+	if count != h.TxCount {
+		return 0, 0, damaged(key, "has %d fees for %d transactions", count, h.TxCount)
+	}
+	return sum, len(body), nil
+}
+
+// beforeFee cannot occur inside a string, because a quote there is escaped.
+var beforeFee = []byte(`,"fee":`)
 
 // Transaction returns the location of a transaction on the best chain; ErrNotFound.
 func (s *Store) Transaction(id chain.Hash) (Location, error) {

@@ -231,6 +231,8 @@ type reader struct {
 	bad  bool
 
 	noData bool // the system account is stored like any other account; see legacy.go
+
+	only []byte // if it is set, diff skips the accounts with other public keys, except for the system account
 }
 
 func (r *reader) bytes(n uint64) []byte {
@@ -372,8 +374,11 @@ func encodeDiff(k publicKeys, d chain.Diff) ([]byte, error) {
 	return b, nil
 }
 
-func decodeDiff(key, value []byte) (chain.Diff, error) {
-	d, err := (&reader{rest: value}).diff(key)
+func decodeDiff(key, value []byte) (chain.Diff, error) { return decodeDiffOf(nil, key, value) }
+
+// decodeDiffOf may leave out the accounts of other public keys, whose addresses take long to encode. nil leaves out none.
+func decodeDiffOf(public, key, value []byte) (chain.Diff, error) {
+	d, err := (&reader{rest: value, only: public}).diff(key)
 	if err != nil || slices.ContainsFunc(d, isMisread) {
 		if legacy, ok := decodeLegacyDiff(key, value); ok {
 			return legacy, nil
@@ -389,6 +394,9 @@ func (r *reader) diff(key []byte) (chain.Diff, error) {
 		c := chain.AccountChange{Old: r.account(public), New: r.account(public)}
 		if r.bad {
 			return nil, damaged(key, "ends within change %d", len(d))
+		}
+		if r.only != nil && !bytes.Equal(public, r.only) && !bytes.Equal(public, systemKey) {
+			continue
 		}
 		c.Address = chain.AddressOf(public)
 		d = append(d, c)
