@@ -55,6 +55,9 @@ func (f *logFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// Preallocate does nothing. Pebble would reserve more than a memtable's size for each log, however little the log gets.
+func (f *logFile) Preallocate(_, _ int64) error { return nil }
+
 // SyncData is the place for the zeros, because Pebble writes a large batch in pieces that can look like small writes.
 func (f *logFile) SyncData() error {
 	f.prepareNextWrites()
