@@ -11,9 +11,9 @@ import (
 
 func addAdoptionRoutes(r *routes, h adminHandlers) {
 	const path = adminPath + "adoption"
-	add(r, operation(validatorRoutes, "GET "+path, "adoption", "Ask the peers whether they know a version of the rules, and have signed for it"), h.adoption)
-	add(r, operation(validatorRoutes, "POST "+path, "adopt", "Sign for a version of the rules. The node sends the governance transaction once the other validators have signed"), h.adopt)
-	add(r, operation(validatorRoutes, "DELETE "+path, "withdrawAdoption", "Take back this node's signature for a version of the rules"), h.withdrawAdoption)
+	r.add(operation(validatorRoutes, "GET "+path, "adoption", "Ask the peers whether they know a version of the rules, and have signed for it"), h.adoption)
+	r.add(operation(validatorRoutes, "POST "+path, "adopt", "Sign for a version of the rules. The node sends the governance transaction once the other validators have signed"), h.adopt)
+	r.add(operation(validatorRoutes, "DELETE "+path, "withdrawAdoption", "Take back this node's signature for a version of the rules"), h.withdrawAdoption)
 }
 
 type adoptionInput struct {

@@ -120,7 +120,7 @@ func (l lag) mayPassSoon(n *node.Node) bool {
 }
 
 // answer returns the result of a handler, which it calls a second time after a denial.
-func answer[O any](ctx context.Context, r *routes, o *huma.Operation, handle func() (*O, error)) (*O, error) {
+func (r *routes) answer[O any](ctx context.Context, o *huma.Operation, handle func() (*O, error)) (*O, error) {
 	out, err := handle()
 	p := r.problemOrNil(ctx, o, err)
 	if s := lookupStateOf(ctx); s != nil && isDenial(out, p) && r.confirmsDenials(o, s) {

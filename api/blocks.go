@@ -104,16 +104,16 @@ type headersInput struct {
 }
 
 func (h *handlers) blocks(ctx context.Context, in *blocksInput) (*cacheable[[]block], error) {
-	return page[block](ctx, h, "/v1/blocks", in.From, in.Limit, h.node.Ledger().Store().RawBlock)
+	return h.page[block](ctx, "/v1/blocks", in.From, in.Limit, h.node.Ledger().Store().RawBlock)
 }
 
 func (h *handlers) headers(ctx context.Context, in *headersInput) (*cacheable[[]chain.Header], error) {
-	return page[chain.Header](ctx, h, "/v1/headers", in.From, in.Limit, h.node.Ledger().Store().RawHeader)
+	return h.page[chain.Header](ctx, "/v1/headers", in.From, in.Limit, h.node.Ledger().Store().RawHeader)
 }
 
 // page joins canonical bytes of the best chain to one array. All of a page are from one branch.
 // A reorg between two pages shows in prev_hash.
-func page[T any](ctx context.Context, h *handlers, path string, from optional[uint64], limit int, read func(chain.Hash) ([]byte, error)) (*cacheable[[]T], error) {
+func (h *handlers) page[T any](ctx context.Context, path string, from optional[uint64], limit int, read func(chain.Hash) ([]byte, error)) (*cacheable[[]T], error) {
 	tip := h.node.Ledger().Tip().Tip.Height
 	first := from.or(tip + 1 - min(tip+1, uint64(limit)))
 	hashes, err := h.node.Ledger().Store().Hashes(first, limit)

@@ -20,7 +20,7 @@ generate a value with a given abbreviation, so never sign, grant or trust on the
 
 func addLookupRoute(r *routes, h *handlers) {
 	o := operation(chainRoutes, "GET /v1/lookup", "lookup", "The full hashes and addresses that an abbreviation stands for")
-	add(r, described(o, lookupDescription), h.lookup)
+	r.add(described(o, lookupDescription), h.lookup)
 }
 
 type lookupInput struct {

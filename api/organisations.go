@@ -17,11 +17,11 @@ import (
 )
 
 func addOrganisationRoutes(r *routes, h *handlers) {
-	add(r, operation(accountRoutes, "GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them",
+	r.add(operation(accountRoutes, "GET /v1/organisations", "organisations", "The organisations at the tip, and open votes on them",
 		independentOfLag, readsNoBlocks), h.organisations)
-	add(r, operation(accountRoutes, "GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
+	r.add(operation(accountRoutes, "GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
 		readsNoBlocks), h.writers)
-	add(r, operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
+	r.add(operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
 }
 
 // organisationSystemAccount returns the system account at the tip of a chain with organisations.

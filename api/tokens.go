@@ -15,11 +15,11 @@ const (
 )
 
 func addTokenRoutes(r *routes, admin adminHandlers) {
-	add(r, operation(tokenRoutes, "GET "+tokensPath, "tokens", "Reading tokens, the oldest first", independentOfChain), admin.tokens)
-	add(r, operation(tokenRoutes, "POST "+tokensPath, "addToken", "Make a reading token", independentOfChain), admin.addToken)
-	add(r, operation(tokenRoutes, "DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams",
+	r.add(operation(tokenRoutes, "GET "+tokensPath, "tokens", "Reading tokens, the oldest first", independentOfChain), admin.tokens)
+	r.add(operation(tokenRoutes, "POST "+tokensPath, "addToken", "Make a reading token", independentOfChain), admin.addToken)
+	r.add(operation(tokenRoutes, "DELETE "+tokensPath, "revokeToken", "Revoke a reading token, and end its event streams",
 		independentOfChain), admin.revokeToken)
-	add(r, operation(tokenRoutes, "POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one",
+	r.add(operation(tokenRoutes, "POST "+signInPath, "signIn", "Exchange a token that was made with once for a lasting one",
 		independentOfChain), admin.signIn)
 }
 

@@ -216,10 +216,10 @@ func (o *Overlay) apply(c *checker, t *Transaction) error {
 	if ok, err := o.checkSender(c, t, from); !ok {
 		return err
 	}
-	ok := equal(c, RuleNonce, t.Nonce, from.Nonce) &&
-		atMost(c, RuleOverflow, from.Nonce, canonical.MaxInteger-1, "transactions of a sender") &&
-		atMost(c, RuleOverflow, max(t.Amount, t.Fee), canonical.MaxInteger, "coins") &&
-		atLeast(c, RuleBalance, from.Balance, t.Amount+t.Fee, "coins")
+	ok := c.equal(RuleNonce, t.Nonce, from.Nonce) &&
+		c.atMost(RuleOverflow, from.Nonce, canonical.MaxInteger-1, "transactions of a sender") &&
+		c.atMost(RuleOverflow, max(t.Amount, t.Fee), canonical.MaxInteger, "coins") &&
+		c.atLeast(RuleBalance, from.Balance, t.Amount+t.Fee, "coins")
 	if !ok {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (o *Overlay) credit(c *checker, a Address, amount uint64) error {
 	}
 	after := acc
 	after.Balance += amount
-	if atMost(c, RuleOverflow, after.Balance, canonical.MaxInteger, "coins on an account") && amount > 0 {
+	if c.atMost(RuleOverflow, after.Balance, canonical.MaxInteger, "coins on an account") && amount > 0 {
 		o.set(a, acc, after)
 	}
 	return nil
@@ -298,7 +298,7 @@ func (r *Rules) execute(b *Block, parent Accounts) (Diff, error) {
 		if err := o.Apply(t); err != nil {
 			return nil, fmt.Errorf("transaction %d, %s: %w", i, t.ID(), err)
 		}
-		if fees += t.Fee; !atMost(&c, RuleOverflow, fees, canonical.MaxInteger, "coins of fees") {
+		if fees += t.Fee; !c.atMost(RuleOverflow, fees, canonical.MaxInteger, "coins of fees") {
 			return nil, c.err
 		}
 	}

@@ -91,13 +91,13 @@ func (r *Rules) checkAdoption(c *checker, system *SystemAccount, from Address, a
 	for signer := range a.Signatures {
 		power += v[signer]
 	}
-	ok := holds(c, RuleSystemAccount, v[from] > 0, "a validator as sender: only they adopt rules", from) &&
-		holds(c, RuleSystemAccount, a.Rules > system.Rules, "later rules than those in force", a.Rules) &&
-		holds(c, RuleSystemAccount, v.HasQuorum(power), "signatures with more than two thirds of the voting power", fmt.Sprintf("%d of %d", power, v.Total()))
+	ok := c.holds(RuleSystemAccount, v[from] > 0, "a validator as sender: only they adopt rules", from) &&
+		c.holds(RuleSystemAccount, a.Rules > system.Rules, "later rules than those in force", a.Rules) &&
+		c.holds(RuleSystemAccount, v.HasQuorum(power), "signatures with more than two thirds of the voting power", fmt.Sprintf("%d of %d", power, v.Total()))
 	signed := r.AdoptionBytes(a.Rules, v)
 	for _, signer := range slices.Sorted(maps.Keys(a.Signatures)) {
-		ok = ok && holds(c, RuleSystemAccount, v[signer] > 0, "signatures of validators only", signer) &&
-			holds(c, RuleSystemAccount, verifySignature(signer, signed, a.Signatures[signer]) == nil, "signatures for this chain, these rules and the present validators", signer)
+		ok = ok && c.holds(RuleSystemAccount, v[signer] > 0, "signatures of validators only", signer) &&
+			c.holds(RuleSystemAccount, verifySignature(signer, signed, a.Signatures[signer]) == nil, "signatures for this chain, these rules and the present validators", signer)
 	}
 	return ok
 }

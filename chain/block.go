@@ -192,7 +192,7 @@ func (r *Rules) DecodeBlockWithCache(raw []byte, cached func(id Hash) *Transacti
 // decodeBlock returns nil if not even the header can be read. complete reports
 // whether the transactions could be read too.
 func (r *Rules) decodeBlock(c *checker, raw []byte, cached func(Hash) *Transaction) (b *Block, complete bool) {
-	if !atMost(c, RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes, "bytes of block") {
+	if !c.atMost(RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes, "bytes of block") {
 		return nil, false
 	}
 	header, txs, err := SplitBlock(raw)
@@ -208,8 +208,8 @@ func (r *Rules) decodeBlock(c *checker, raw []byte, cached func(Hash) *Transacti
 		c.fail(err)
 		return b, false
 	}
-	return b, equal(c, RuleTxCount, uint64(len(b.Transactions)), b.TxCount) &&
-		equal(c, RuleTxRoot, b.TxRoot, merkle.Root(rawTransactions(b.Transactions)))
+	return b, c.equal(RuleTxCount, uint64(len(b.Transactions)), b.TxCount) &&
+		c.equal(RuleTxRoot, b.TxRoot, merkle.Root(rawTransactions(b.Transactions)))
 }
 
 // decodeList reads a canonical array of at most count transactions. It stops at
@@ -314,7 +314,7 @@ type CompactBlock struct {
 // state (protocol §4). Its errors match ErrInvalid. It keeps raw.
 func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 	var c checker
-	if !atMost(&c, RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes, "bytes of compact block") {
+	if !c.atMost(RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes, "bytes of compact block") {
 		return nil, c.err
 	}
 	from, to := bytes.LastIndex(raw, beforeIDs), bytes.LastIndex(raw, beforeRoot)
@@ -326,7 +326,7 @@ func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 		return nil, c.err
 	}
 	text := raw[from+len(beforeIDs) : to]
-	if got := (len(text) - len(`""`)) / (2 * len(ShortID{})); !equal(&c, RuleTxCount, uint64(max(got, 0)), b.TxCount) {
+	if got := (len(text) - len(`""`)) / (2 * len(ShortID{})); !c.equal(RuleTxCount, uint64(max(got, 0)), b.TxCount) {
 		return nil, c.err
 	}
 	ids := make([]byte, b.TxCount*uint64(len(ShortID{})))
@@ -374,11 +374,11 @@ func (b *CompactBlock) Missing() []int {
 func (r *Rules) RebuildBlock(b *CompactBlock) (*Block, error) {
 	_, root := TxSummary(b.txs)
 	var c checker
-	if !equal(&c, RuleTxRoot, b.TxRoot, root) {
+	if !c.equal(RuleTxRoot, b.TxRoot, root) {
 		return nil, c.err
 	}
 	whole := NewBlock(b.Header, b.txs)
-	if !atMost(&c, RuleSize, uint64(len(whole.raw)), r.Params.MaxBlockBytes, "bytes of block") {
+	if !c.atMost(RuleSize, uint64(len(whole.raw)), r.Params.MaxBlockBytes, "bytes of block") {
 		return nil, c.err
 	}
 	if !bytes.Equal(whole.Compact(), b.raw) {

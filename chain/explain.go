@@ -131,27 +131,27 @@ func (c *checker) fail(err error) bool {
 }
 
 // holds is a rule that ok decides.
-func holds[T any](c *checker, rule Rule, ok bool, want string, got T) bool {
+func (c *checker) holds[T any](rule Rule, ok bool, want string, got T) bool {
 	return ok && !c.explain || c.record(rule, ok, want, got)
 }
 
 // passes is a rule that another function has checked.
-func passes[T any](c *checker, rule Rule, err error, want string, got T) bool {
+func (c *checker) passes[T any](rule Rule, err error, want string, got T) bool {
 	if err != nil {
 		return c.fail(err)
 	}
-	return holds(c, rule, true, want, got)
+	return c.holds(rule, true, want, got)
 }
 
-func equal[T comparable](c *checker, rule Rule, got, want T) bool {
+func (c *checker) equal[T comparable](rule Rule, got, want T) bool {
 	return got == want && !c.explain || c.record(rule, got == want, want, got)
 }
 
-func atMost(c *checker, rule Rule, got, most uint64, unit string) bool {
+func (c *checker) atMost(rule Rule, got, most uint64, unit string) bool {
 	return got <= most && !c.explain || c.limit(rule, got <= most, "at most", most, unit, got)
 }
 
-func atLeast(c *checker, rule Rule, got, least uint64, unit string) bool {
+func (c *checker) atLeast(rule Rule, got, least uint64, unit string) bool {
 	return got >= least && !c.explain || c.limit(rule, got >= least, "at least", least, unit, got)
 }
 
@@ -175,7 +175,7 @@ func (r *Rules) ExplainBlock(raw []byte, parent ParentFunc) ([]RuleResult, error
 	}
 	state, accounts, err := parent(&b.Header)
 	if errors.Is(err, ErrUnknownParent) {
-		holds(c, RulePrevHash, false, "a known block", b.PrevHash)
+		c.holds(RulePrevHash, false, "a known block", b.PrevHash)
 		return c.results, nil
 	}
 	if err != nil {
@@ -196,12 +196,12 @@ func (r *Rules) ExplainBlock(raw []byte, parent ParentFunc) ([]RuleResult, error
 	if !complete || b.Miner == "" {
 		return c.results, nil
 	}
-	passes(c, RuleSignature, r.VerifyTransactions(b.Transactions), "a signature of each sender", fmt.Sprintf("%d transactions", len(b.Transactions)))
+	c.passes(RuleSignature, r.VerifyTransactions(b.Transactions), "a signature of each sender", fmt.Sprintf("%d transactions", len(b.Transactions)))
 	_, err = r.execute(b, accounts)
 	if err != nil && !errors.Is(err, ErrInvalidState) {
 		return c.results, err
 	}
-	passes(c, RuleBalance, err, "transactions that can be executed", fmt.Sprintf("%d transactions", len(b.Transactions)))
+	c.passes(RuleBalance, err, "transactions that can be executed", fmt.Sprintf("%d transactions", len(b.Transactions)))
 	return c.results, nil
 }
 
@@ -212,7 +212,7 @@ func (r *Rules) ExplainTransaction(raw []byte, accounts Accounts) ([]RuleResult,
 	if t == nil || t.From == "" {
 		return c.results, nil
 	}
-	passes(c, RuleSignature, r.VerifyTransactions([]*Transaction{t}), "a signature of "+string(t.From), t.Signature)
+	c.passes(RuleSignature, r.VerifyTransactions([]*Transaction{t}), "a signature of "+string(t.From), t.Signature)
 	err := r.NewOverlay(accounts, 0).apply(c, t) // no rule of a transaction depends on the height
 	return c.results, err
 }

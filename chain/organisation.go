@@ -108,17 +108,17 @@ func requestIn(t *Transaction) (q WriterRequest, ok bool) {
 // checkOrganisationForm applies the conditions that depend neither on the state nor on a signature.
 func checkOrganisationForm(c *checker, order organisationOrder) bool {
 	if removal, ok := order.(*voteRemoval); ok {
-		return holds(c, RuleSystemAccount, CheckOrganisation(removal.Organisation) == nil, "the name of an organisation", removal.Organisation)
+		return c.holds(RuleSystemAccount, CheckOrganisation(removal.Organisation) == nil, "the name of an organisation", removal.Organisation)
 	}
 	q, named := requestOf(order)
-	return holds(c, RuleSystemAccount, order.key() != "" && order.key() != SystemAddress, "the address of a key", order.key()) &&
-		(!named || holds(c, RuleSystemAccount, CheckOrganisation(q.Organisation) == nil, "the name of an organisation", q.Organisation))
+	return c.holds(RuleSystemAccount, order.key() != "" && order.key() != SystemAddress, "the address of a key", order.key()) &&
+		(!named || c.holds(RuleSystemAccount, CheckOrganisation(q.Organisation) == nil, "the name of an organisation", q.Organisation))
 }
 
 // verifyRequest is the condition that the key of an order has signed its request, if it has one.
 func (r *Rules) verifyRequest(c *checker, order any) bool {
 	q, ok := requestOf(order)
-	return !ok || holds(c, RuleSystemAccount, q.Verify(r.genesis.Hash) == nil,
+	return !ok || c.holds(RuleSystemAccount, q.Verify(r.genesis.Hash) == nil,
 		fmt.Sprintf("the signature of %s over this chain and the name %s", q.Key, q.Organisation), "another one")
 }
 
@@ -128,12 +128,12 @@ func (v *voteAdministrator) key() Address { return v.Key }
 func (*voteRemoval) key() Address         { return "" }
 
 func (r *SystemAccount) checkAdministrator(c *checker, from Address, organisation string) bool {
-	return holds(c, RuleSystemAccount, r.Organisations[organisation] == from, "the administration key of "+organisation+" as sender", from)
+	return c.holds(RuleSystemAccount, r.Organisations[organisation] == from, "the administration key of "+organisation+" as sender", from)
 }
 
 // checkNewKey is the condition that a key has never written, and belongs to no other organisation.
 func checkNewKey(c *checker, w Writer, organisation string) bool {
-	return holds(c, RuleSystemAccount, w.Organisation == "" || w.State == WriterProposed && w.Organisation == organisation,
+	return c.holds(RuleSystemAccount, w.Organisation == "" || w.State == WriterProposed && w.Organisation == organisation,
 		"a new key, because a key is admitted only once", fmt.Sprintf("a key of %s (%s)", w.Organisation, w.State))
 }
 
@@ -156,10 +156,10 @@ func (o *Overlay) bind(w Writer, organisation string, state WriterState) Writer 
 
 func (v *revokeWriter) check(c *checker, r *SystemAccount, from Address, key Account) bool {
 	w := key.Writer()
-	return holds(c, RuleSystemAccount, w.Name() != "", "a key that an organisation has admitted", v.Key) &&
+	return c.holds(RuleSystemAccount, w.Name() != "", "a key that an organisation has admitted", v.Key) &&
 		r.checkAdministrator(c, from, w.Organisation) &&
-		holds(c, RuleSystemAccount, w.State != WriterAdministrator, "another key than the administration key, which only the validators replace", v.Key) &&
-		holds(c, RuleSystemAccount, w.State == WriterActive || w.StolenSince != v.StolenSince, "another revocation than the key has already", w.State)
+		c.holds(RuleSystemAccount, w.State != WriterAdministrator, "another key than the administration key, which only the validators replace", v.Key) &&
+		c.holds(RuleSystemAccount, w.State == WriterActive || w.StolenSince != v.StolenSince, "another revocation than the key has already", w.State)
 }
 
 func (v *revokeWriter) apply(o *Overlay, _ Address, w Writer) (Writer, error) {
@@ -179,8 +179,8 @@ func (v *voteAdministrator) check(c *checker, r *SystemAccount, from Address, ke
 	unused := w.Organisation == v.Organisation && w.State != WriterAdministrator && key.Nonce == 0
 	present, known := r.Organisations[v.Organisation]
 	return r.checkVoter(c, from, OrganisationBallot{v.Key, v.Organisation}) &&
-		holds(c, RuleSystemAccount, !known || present != "", "another name, because that of a removed organisation is never used again", v.Organisation) &&
-		(known || atMost(c, RuleSystemAccount, uint64(len(r.Organisations))+1, MaxOrganisations, "names of organisations")) &&
+		c.holds(RuleSystemAccount, !known || present != "", "another name, because that of a removed organisation is never used again", v.Organisation) &&
+		(known || c.atMost(RuleSystemAccount, uint64(len(r.Organisations))+1, MaxOrganisations, "names of organisations")) &&
 		(unused || checkNewKey(c, w, v.Organisation))
 }
 
@@ -203,7 +203,7 @@ func (v *voteAdministrator) apply(o *Overlay, from Address, w Writer) (Writer, e
 
 func (v *voteRemoval) check(c *checker, r *SystemAccount, from Address, _ Account) bool {
 	return r.checkVoter(c, from, OrganisationBallot{"", v.Organisation}) &&
-		holds(c, RuleSystemAccount, r.Organisations[v.Organisation] != "", "an organisation of this chain that is not removed yet", v.Organisation)
+		c.holds(RuleSystemAccount, r.Organisations[v.Organisation] != "", "an organisation of this chain that is not removed yet", v.Organisation)
 }
 
 func (v *voteRemoval) apply(o *Overlay, from Address, w Writer) (Writer, error) {
@@ -212,8 +212,8 @@ func (v *voteRemoval) apply(o *Overlay, from Address, w Writer) (Writer, error) 
 }
 
 func (r *SystemAccount) checkVoter(c *checker, from Address, b OrganisationBallot) bool {
-	return holds(c, RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
-		holds(c, RuleSystemAccount, r.OrganisationBallots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
+	return c.holds(RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
+		c.holds(RuleSystemAccount, r.OrganisationBallots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
 }
 
 // voteOnOrganisation replaces the sender's ballot. If more than two thirds of the power agree, the

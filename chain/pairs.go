@@ -53,5 +53,5 @@ func (r *Rules) verifyPairProducer(c *checker, v Validators, h *Header) bool {
 	if ok && !c.explain {
 		return true
 	}
-	return holds(c, RuleProducer, ok, fmt.Sprintf("%s, which owns the pair, or the owner of a slot in its first 2 ms", ofPair), h.Miner)
+	return c.holds(RuleProducer, ok, fmt.Sprintf("%s, which owns the pair, or the owner of a slot in its first 2 ms", ofPair), h.Miner)
 }

@@ -125,7 +125,7 @@ func decodeReceipt(raw []byte, maxVersion uint64) (*Receipt, error) {
 		}
 		engine, _ := NewEngine(Params{Consensus: consensus})
 		nearest := min(max(h.Version, Version), maxVersion)
-		if !equal(&c, RuleVersion, h.Version, nearest) || !h.verifyContent(&c, h.Seal()) || !verifySeal(&c, engine, h) {
+		if !c.equal(RuleVersion, h.Version, nearest) || !h.verifyContent(&c, h.Seal()) || !verifySeal(&c, engine, h) {
 			return nil, fmt.Errorf("header of height %d: %w", h.Height, c.err)
 		}
 	}
@@ -154,11 +154,11 @@ func (r *Rules) VerifyFinality(receipt *Receipt, trusted ...Hash) error {
 
 func (r *Receipt) verifyProofs(c *checker) bool {
 	tx := NewTransaction(r.Transaction)
-	return holds(c, RuleProof, r.HistorySize == r.Tip.Height, "history_size = tip.height", r.HistorySize) &&
-		holds(c, RuleProof, r.Tip.Height > r.Header.Height, "tip.height > header.height", r.Tip.Height) &&
-		holds(c, RuleProof, r.TxCount == r.Header.TxCount, "tx_count = header.tx_count", r.TxCount) &&
-		holds(c, RuleProof, r.TxIndex < r.TxCount, "tx_index < tx_count", r.TxIndex) &&
-		(r.Finality == nil || equal(c, RuleProof, r.Finality.Block(), r.Tip.Cursor())) &&
+	return c.holds(RuleProof, r.HistorySize == r.Tip.Height, "history_size = tip.height", r.HistorySize) &&
+		c.holds(RuleProof, r.Tip.Height > r.Header.Height, "tip.height > header.height", r.Tip.Height) &&
+		c.holds(RuleProof, r.TxCount == r.Header.TxCount, "tx_count = header.tx_count", r.TxCount) &&
+		c.holds(RuleProof, r.TxIndex < r.TxCount, "tx_index < tx_count", r.TxIndex) &&
+		(r.Finality == nil || c.equal(RuleProof, r.Finality.Block(), r.Tip.Cursor())) &&
 		proves(c, "a tx_proof that leads to tx_root", tx.raw, r.TxIndex, r.TxCount, r.TxProof, r.Header.TxRoot) &&
 		proves(c, "a history_proof that leads to history_root", r.Header.Hash[:], r.Header.Height, r.HistorySize, r.HistoryProof, r.Tip.HistoryRoot) &&
 		(r.Writer == nil || r.Writer.verify(c, r))
@@ -167,5 +167,5 @@ func (r *Receipt) verifyProofs(c *checker) bool {
 // proves is the rule that entry is at index in a tree of size entries.
 func proves(c *checker, want string, entry []byte, index, size uint64, path []Hash, root Hash) bool {
 	err := merkle.Verify(entry, index, size, convert[merkle.Hash](path), root)
-	return holds(c, RuleProof, err == nil, want, err)
+	return c.holds(RuleProof, err == nil, want, err)
 }

@@ -38,14 +38,14 @@ func NewWriterProof(b *Block, key Address, history []merkle.Hash) (*WriterProof,
 func (p *WriterProof) verify(c *checker, r *Receipt) bool {
 	order := NewTransaction(p.Transaction)
 	q, named := requestIn(order)
-	ok := holds(c, RuleProof, r.Transaction.To != SystemAddress, "no writer in the receipt of a governance transaction", r.Transaction.To) &&
-		holds(c, RuleProof, named && q.Key == r.Transaction.From, "a governance transaction that names the sender as writer.transaction", order.Data) &&
-		holds(c, RuleProof, p.TxIndex < p.Header.TxCount, "writer.tx_index < writer.header.tx_count", p.TxIndex) &&
+	ok := c.holds(RuleProof, r.Transaction.To != SystemAddress, "no writer in the receipt of a governance transaction", r.Transaction.To) &&
+		c.holds(RuleProof, named && q.Key == r.Transaction.From, "a governance transaction that names the sender as writer.transaction", order.Data) &&
+		c.holds(RuleProof, p.TxIndex < p.Header.TxCount, "writer.tx_index < writer.header.tx_count", p.TxIndex) &&
 		proves(c, "a writer.tx_proof that leads to tx_root", order.raw, p.TxIndex, p.Header.TxCount, p.TxProof, p.Header.TxRoot)
 	if p.Header.Height == r.Header.Height {
-		return ok && holds(c, RuleProof, p.Header == r.Header && p.TxIndex < r.TxIndex && len(p.HistoryProof) == 0, "a governance transaction earlier in the same block", p.TxIndex)
+		return ok && c.holds(RuleProof, p.Header == r.Header && p.TxIndex < r.TxIndex && len(p.HistoryProof) == 0, "a governance transaction earlier in the same block", p.TxIndex)
 	}
-	return ok && holds(c, RuleProof, p.Header.Height < r.Header.Height, "writer.header.height ≤ header.height", p.Header.Height) &&
+	return ok && c.holds(RuleProof, p.Header.Height < r.Header.Height, "writer.header.height ≤ header.height", p.Header.Height) &&
 		proves(c, "a writer.history_proof that leads to history_root", p.Header.Hash[:], p.Header.Height, r.Header.Height, p.HistoryProof, r.Header.HistoryRoot)
 }
 

@@ -122,7 +122,7 @@ func (r *Rules) verifyProducer(c *checker, version uint64, v Validators, h *Head
 	if version == PairRules {
 		return r.verifyPairProducer(c, v, h)
 	}
-	return !r.Params.HasSchedule() || equal(c, RuleProducer, h.Miner, v.Owner(r.Params.Slot(h.Timestamp)))
+	return !r.Params.HasSchedule() || c.equal(RuleProducer, h.Miner, v.Owner(r.Params.Slot(h.Timestamp)))
 }
 
 // checkSchedule is VerifyProducer for the execution of a block, as one of the rules of its state.

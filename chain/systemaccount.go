@@ -176,22 +176,22 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 	case r.Params.allowsPairs() && t.IsAdoption():
 		o, want = &adoption{}, `{"rules":n,"signatures":{address:signature,…}} as data`
 	default:
-		holds(c, RuleSystemAccount, false, want, fmt.Sprintf("amount %d and data %q", t.Amount, t.Data))
+		c.holds(RuleSystemAccount, false, want, fmt.Sprintf("amount %d and data %q", t.Amount, t.Data))
 		return nil
 	}
 	if err := canonical.Unmarshal([]byte(t.Data), o); err != nil {
-		holds(c, RuleSystemAccount, false, want+", in canonical form", err)
+		c.holds(RuleSystemAccount, false, want+", in canonical form", err)
 		return nil
 	}
-	ok := holds(c, RuleSystemAccount, t.Amount == 0, "amount 0 in a governance transaction with data", t.Amount)
+	ok := c.holds(RuleSystemAccount, t.Amount == 0, "amount 0 in a governance transaction with data", t.Amount)
 	switch o := o.(type) {
 	case *Ballot:
-		ok = ok && atMost(c, RuleSystemAccount, o.Power, MaxPower, "as power") &&
-			holds(c, RuleSystemAccount, o.Validator != "" && o.Validator != SystemAddress, "the address of a node as validator", o.Validator)
+		ok = ok && c.atMost(RuleSystemAccount, o.Power, MaxPower, "as power") &&
+			c.holds(RuleSystemAccount, o.Validator != "" && o.Validator != SystemAddress, "the address of a node as validator", o.Validator)
 	case *adoption:
-		ok = ok && holds(c, RuleSystemAccount, o.Rules == PairRules, "rules 2, since this program knows no later ones", o.Rules)
+		ok = ok && c.holds(RuleSystemAccount, o.Rules == PairRules, "rules 2, since this program knows no later ones", o.Rules)
 	case *unbond:
-		ok = ok && atLeast(c, RuleSystemAccount, o.Units, 1, "coin to unbond")
+		ok = ok && c.atLeast(RuleSystemAccount, o.Units, 1, "coin to unbond")
 	case *evidence:
 		ok = ok && o.checkForm(c)
 	case organisationOrder:
@@ -206,10 +206,10 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 func (e *evidence) checkForm(c *checker) bool {
 	a, b := &e.Votes[0], &e.Votes[1]
 	if err := cmp.Or(a.checkForm(), b.checkForm()); err != nil {
-		return holds(c, RuleSystemAccount, false, "two votes of the right form", err)
+		return c.holds(RuleSystemAccount, false, "two votes of the right form", err)
 	}
-	return holds(c, RuleSystemAccount, a.Contradicts(b), "two votes that contradict each other", "others") &&
-		holds(c, RuleSystemAccount, string(a.Canonical()) < string(b.Canonical()), "the votes in ascending order of their bytes", "the other order")
+	return c.holds(RuleSystemAccount, a.Contradicts(b), "two votes that contradict each other", "others") &&
+		c.holds(RuleSystemAccount, string(a.Canonical()) < string(b.Canonical()), "the votes in ascending order of their bytes", "the other order")
 }
 
 func (e *evidence) verify(c *checker, genesis Hash) bool {
@@ -218,7 +218,7 @@ func (e *evidence) verify(c *checker, genesis Hash) bool {
 	if err != nil {
 		got = err.Error()
 	}
-	return holds(c, RuleSystemAccount, err == nil, "two votes signed for this chain and for the set of validators in the evidence", got)
+	return c.holds(RuleSystemAccount, err == nil, "two votes signed for this chain and for the set of validators in the evidence", got)
 }
 
 // openSystemAccount returns the system account and its data, which it parses once.
@@ -270,13 +270,13 @@ func (o *Overlay) applyOrder(c *checker, t *Transaction, from, paid Account) err
 		lost := r.holdings(order.Votes[0].From)
 		now.Balance -= lost
 		paid.Balance += lost / 20
-		if !order.verify(c, o.rules.genesis.Hash) || !atMost(c, RuleOverflow, paid.Balance, canonical.MaxInteger, "coins on an account") {
+		if !order.verify(c, o.rules.genesis.Hash) || !c.atMost(RuleOverflow, paid.Balance, canonical.MaxInteger, "coins on an account") {
 			return nil
 		}
 		r.slash(order.Votes[0].From)
 	case bond:
 		now.Balance += t.Amount
-		if !atMost(c, RuleOverflow, now.Balance, canonical.MaxInteger, "coins in the system account") {
+		if !c.atMost(RuleOverflow, now.Balance, canonical.MaxInteger, "coins in the system account") {
 			return nil
 		}
 		r.setBond(t.From, r.Bonds[t.From]+t.Amount)
@@ -302,14 +302,14 @@ func (r *SystemAccount) check(c *checker, from Address, order any) bool {
 	case *Ballot:
 		return r.checkBallot(c, from, *order)
 	case *unbond:
-		return atMost(c, RuleSystemAccount, order.Units, r.Bonds[from], "coins, which are the sender's bond")
+		return c.atMost(RuleSystemAccount, order.Units, r.Bonds[from], "coins, which are the sender's bond")
 	case *evidence:
 		accused := order.Votes[0].From
-		return holds(c, RuleSystemAccount, !r.isSlashed(accused), "evidence against somebody who was not slashed before", accused) &&
-			holds(c, RuleSystemAccount, r.holdings(accused) > 0, "evidence against somebody with a bond or an unbonding amount", accused)
+		return c.holds(RuleSystemAccount, !r.isSlashed(accused), "evidence against somebody who was not slashed before", accused) &&
+			c.holds(RuleSystemAccount, r.holdings(accused) > 0, "evidence against somebody with a bond or an unbonding amount", accused)
 	case bond:
-		return holds(c, RuleSystemAccount, !r.isSlashed(from), "a sender who was never slashed: bond from another account", from) &&
-			atMost(c, RuleSystemAccount, r.Bonds[from]+uint64(order), MaxPower, "coins as the sender's bond")
+		return c.holds(RuleSystemAccount, !r.isSlashed(from), "a sender who was never slashed: bond from another account", from) &&
+			c.atMost(RuleSystemAccount, r.Bonds[from]+uint64(order), MaxPower, "coins as the sender's bond")
 	}
 	return false
 }
@@ -322,11 +322,11 @@ func (r *SystemAccount) checkBallot(c *checker, from Address, b Ballot) bool {
 	if b.Power > 0 {
 		size++
 	}
-	return holds(c, RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
-		holds(c, RuleSystemAccount, b.Power != r.Validators[b.Validator], "another power than the validator has already", b.Power) &&
-		atLeast(c, RuleSystemAccount, size, 1, "validators after the change") &&
-		atMost(c, RuleSystemAccount, size, MaxValidators, "validators after the change") &&
-		holds(c, RuleSystemAccount, r.Ballots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
+	return c.holds(RuleSystemAccount, r.Validators[from] > 0, "a validator as sender: only they vote", from) &&
+		c.holds(RuleSystemAccount, b.Power != r.Validators[b.Validator], "another power than the validator has already", b.Power) &&
+		c.atLeast(RuleSystemAccount, size, 1, "validators after the change") &&
+		c.atMost(RuleSystemAccount, size, MaxValidators, "validators after the change") &&
+		c.holds(RuleSystemAccount, r.Ballots[from] != b, "another ballot than the sender's open one: wait for the other validators", "the same")
 }
 
 // vote replaces the sender's ballot. If more than two thirds of the power agree, the
@@ -467,9 +467,9 @@ func (p Params) genesisSystemAccount() Account {
 // recover replaces the validators after a block (protocol §12.9).
 func (o *Overlay) recover(recovery *Recovery) error {
 	p, v, c := &o.rules.Params, recovery.Validators, checker{kind: ErrInvalidState}
-	if !holds(&c, RuleSystemAccount, len(p.Validators) > 0, "a chain with validators", p.ChainID) ||
-		!equal(&c, RuleSystemAccount, recovery.Height, o.height) ||
-		!holds(&c, RuleSystemAccount, v[SystemAddress] == 0, "nodes as validators", SystemAddress) {
+	if !c.holds(RuleSystemAccount, len(p.Validators) > 0, "a chain with validators", p.ChainID) ||
+		!c.equal(RuleSystemAccount, recovery.Height, o.height) ||
+		!c.holds(RuleSystemAccount, v[SystemAddress] == 0, "nodes as validators", SystemAddress) {
 		return c.err
 	}
 	if err := v.Check(); err != nil {
@@ -482,7 +482,7 @@ func (o *Overlay) recover(recovery *Recovery) error {
 	r := o.system
 	if p.Consensus == "stake" {
 		for _, a := range slices.Sorted(maps.Keys(v)) {
-			if !holds(&c, RuleSystemAccount, v[a] == r.Bonds[a], fmt.Sprintf("the bond %d as the power of %s", r.Bonds[a], a), v[a]) {
+			if !c.holds(RuleSystemAccount, v[a] == r.Bonds[a], fmt.Sprintf("the bond %d as the power of %s", r.Bonds[a], a), v[a]) {
 				return c.err
 			}
 		}

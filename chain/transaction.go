@@ -159,15 +159,15 @@ func (r *Rules) decodeTransaction(c *checker, raw []byte) *Transaction {
 }
 
 func (r *Rules) verifySize(c *checker, raw []byte) bool {
-	return atMost(c, RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes-blockOverhead, "bytes of transaction")
+	return c.atMost(RuleSize, uint64(len(raw)), r.Params.MaxBlockBytes-blockOverhead, "bytes of transaction")
 }
 
 // verifyFields applies the rules for the fields of a transaction, except its
 // signature.
 func (r *Rules) verifyFields(c *checker, t *Transaction) bool {
-	return holds(c, RuleForm, t.From != "", "an address in from", t.From) &&
-		holds(c, RuleForm, t.To != "" || t.Amount == 0, "an address in to, or amount 0", t.Amount) &&
-		atMost(c, RuleData, uint64(len(t.Data)), r.Params.MaxDataBytes, "bytes")
+	return c.holds(RuleForm, t.From != "", "an address in from", t.From) &&
+		c.holds(RuleForm, t.To != "" || t.Amount == 0, "an address in to, or amount 0", t.Amount) &&
+		c.atMost(RuleData, uint64(len(t.Data)), r.Params.MaxDataBytes, "bytes")
 }
 
 // zip215 makes single and batch checks agree on every input (protocol §5).

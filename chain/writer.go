@@ -193,5 +193,5 @@ func (o *Overlay) checkSender(c *checker, t *Transaction, from Account) (ok bool
 	if t.To != SystemAddress || o.system.Validators[t.From] == 0 {
 		err = o.CheckWriter(t.From, from) // it reads nothing more
 	}
-	return passes(c, RuleWriter, err, "a key of an organisation, or a governance transaction of a validator", t.From), nil
+	return c.passes(RuleWriter, err, "a key of an organisation, or a governance transaction of a validator", t.From), nil
 }

@@ -151,7 +151,7 @@ var errNoPeer = errors.New("no peer is connected")
 type repairPeers struct{ node *Node }
 
 // askAnyPeer returns the first good answer.
-func askAnyPeer[T any](n *Node, ask func(peer.ID) (T, error)) (answer T, err error) {
+func (n *Node) askAnyPeer[T any](ask func(peer.ID) (T, error)) (answer T, err error) {
 	peers := n.net.Nodes()
 	err = errNoPeer
 	for _, i := range rand.Perm(len(peers)) {
@@ -163,18 +163,18 @@ func askAnyPeer[T any](n *Node, ask func(peer.ID) (T, error)) (answer T, err err
 }
 
 func (p repairPeers) Blocks(ctx context.Context, hashes []chain.Hash) ([]*chain.Block, error) {
-	return askAnyPeer(p.node, func(id peer.ID) ([]*chain.Block, error) { return p.node.net.FetchBlocks(ctx, id, hashes) })
+	return p.node.askAnyPeer(func(id peer.ID) ([]*chain.Block, error) { return p.node.net.FetchBlocks(ctx, id, hashes) })
 }
 
 func (p repairPeers) Hashes(ctx context.Context, after chain.Hash, to chain.Cursor) ([]chain.Hash, error) {
-	return askAnyPeer(p.node, func(id peer.ID) (hashes []chain.Hash, err error) {
+	return p.node.askAnyPeer(func(id peer.ID) (hashes []chain.Hash, err error) {
 		err = p.node.net.FetchHashes(ctx, id, []chain.Hash{after}, to, func(block chain.Cursor, _ chain.Hash) { hashes = append(hashes, block.Hash) })
 		return hashes, err
 	})
 }
 
 func (p repairPeers) Handovers(ctx context.Context, last chain.ProofStart) ([]chain.Handover, error) {
-	return askAnyPeer(p.node, func(id peer.ID) ([]chain.Handover, error) { return p.handoversOf(ctx, id, last) })
+	return p.node.askAnyPeer(func(id peer.ID) ([]chain.Handover, error) { return p.handoversOf(ctx, id, last) })
 }
 
 // handoversOf asks one peer, and verifies its handovers from genesis on.

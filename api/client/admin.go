@@ -46,19 +46,19 @@ type Unbanned struct {
 
 // Bans returns the active bans, sorted by their end. It needs Client.Token.
 func (c *Client) Bans(ctx context.Context) ([]Ban, error) {
-	return get[[]Ban](ctx, c, bansPath)
+	return c.get[[]Ban](ctx, bansPath)
 }
 
 // Ban bans a peer for a time in whole seconds; 0 is a day. It replaces an earlier ban. It needs
 // the token.
 func (c *Client) Ban(ctx context.Context, id string, length time.Duration, detail string) (*Ban, error) {
 	request := BanRequest{ID: id, Seconds: int64(length / time.Second), Detail: detail}
-	return call[*Ban](ctx, c, http.MethodPost, bansPath, request)
+	return c.call[*Ban](ctx, http.MethodPost, bansPath, request)
 }
 
 // Unban ends a ban and reports whether there was one. It needs Client.Token.
 func (c *Client) Unban(ctx context.Context, id string) (bool, error) {
-	u, err := call[Unbanned](ctx, c, http.MethodDelete, bansPath+"?id="+url.QueryEscape(id), nil)
+	u, err := c.call[Unbanned](ctx, http.MethodDelete, bansPath+"?id="+url.QueryEscape(id), nil)
 	return u.Unbanned, err
 }
 
@@ -90,18 +90,18 @@ type Revoked struct {
 // Invite makes an invitation. It needs Client.Token.
 func (c *Client) Invite(ctx context.Context, validFor time.Duration, uses int) (*Invitation, error) {
 	request := InvitationRequest{Seconds: int64(validFor / time.Second), Uses: uses}
-	return call[*Invitation](ctx, c, http.MethodPost, invitationsPath, request)
+	return c.call[*Invitation](ctx, http.MethodPost, invitationsPath, request)
 }
 
 // Invitations returns the invitations of the last month, the oldest first. It needs Client.Token.
 func (c *Client) Invitations(ctx context.Context) ([]Invitation, error) {
-	return get[[]Invitation](ctx, c, invitationsPath)
+	return c.get[[]Invitation](ctx, invitationsPath)
 }
 
 // RevokeInvitation ends an invitation and reports whether there was one. Nodes that have joined
 // stay. It needs Client.Token.
 func (c *Client) RevokeInvitation(ctx context.Context, id string) (bool, error) {
-	r, err := call[Revoked](ctx, c, http.MethodDelete, invitationsPath+"?id="+url.QueryEscape(id), nil)
+	r, err := c.call[Revoked](ctx, http.MethodDelete, invitationsPath+"?id="+url.QueryEscape(id), nil)
 	return r.Revoked, err
 }
 
@@ -147,35 +147,35 @@ type MemberRequest struct {
 
 // Members returns the group of the node. It needs Client.Token.
 func (c *Client) Members(ctx context.Context) (*Members, error) {
-	return get[*Members](ctx, c, membersPath)
+	return c.get[*Members](ctx, membersPath)
 }
 
 // AddMember adds a member, and returns the group. It needs Client.Token.
 func (c *Client) AddMember(ctx context.Context, id string) (*Members, error) {
-	return call[*Members](ctx, c, http.MethodPost, membersPath, MemberRequest{id})
+	return c.call[*Members](ctx, http.MethodPost, membersPath, MemberRequest{id})
 }
 
 // RemoveMember removes a member, and returns the group. It needs Client.Token.
 func (c *Client) RemoveMember(ctx context.Context, id string) (*Members, error) {
-	return call[*Members](ctx, c, http.MethodDelete, membersPath+"?id="+url.QueryEscape(id), nil)
+	return c.call[*Members](ctx, http.MethodDelete, membersPath+"?id="+url.QueryEscape(id), nil)
 }
 
 // NominateOwner makes the node, which is a validator, name an owner of its group. It returns the
 // group. It needs Client.Token.
 func (c *Client) NominateOwner(ctx context.Context, id string) (*Members, error) {
-	return call[*Members](ctx, c, http.MethodPost, adminPath+"nominations", MemberRequest{id})
+	return c.call[*Members](ctx, http.MethodPost, adminPath+"nominations", MemberRequest{id})
 }
 
 // ScheduleRemoval makes the node remove a member as soon as the node owns the group, the member is
 // no validator, and the request's organisation is removed. The node forgets the request after 30
 // days. It returns the group, and needs Client.Token.
 func (c *Client) ScheduleRemoval(ctx context.Context, request RemovalRequest) (*Members, error) {
-	return call[*Members](ctx, c, http.MethodPost, adminPath+"removals", request)
+	return c.call[*Members](ctx, http.MethodPost, adminPath+"removals", request)
 }
 
 // CancelRemoval undoes ScheduleRemoval for a member. It returns the group, and needs Client.Token.
 func (c *Client) CancelRemoval(ctx context.Context, id string) (*Members, error) {
-	return call[*Members](ctx, c, http.MethodDelete, adminPath+"removals?id="+url.QueryEscape(id), nil)
+	return c.call[*Members](ctx, http.MethodDelete, adminPath+"removals?id="+url.QueryEscape(id), nil)
 }
 
 // TaskProgress is a line of the response to a long task: its progress or its result.

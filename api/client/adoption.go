@@ -37,16 +37,16 @@ type AdoptionRequest struct {
 // Adoption makes the node ask its peers whether they know a version of the rules, and have signed for it.
 // If the chain cannot adopt that version, a *Problem has the reason. It needs Client.Token.
 func (c *Client) Adoption(ctx context.Context, version uint64) (*Adoption, error) {
-	return get[*Adoption](ctx, c, fmt.Sprint(adoptionPath, "?version=", version))
+	return c.get[*Adoption](ctx, fmt.Sprint(adoptionPath, "?version=", version))
 }
 
 // Adopt makes the node, which is a validator, sign for a version of the rules. The node sends the order by
 // itself once the other validators have signed too, and that cannot be undone. It needs Client.Token.
 func (c *Client) Adopt(ctx context.Context, request AdoptionRequest) (*Adoption, error) {
-	return call[*Adoption](ctx, c, http.MethodPost, adoptionPath, request)
+	return c.call[*Adoption](ctx, http.MethodPost, adoptionPath, request)
 }
 
 // WithdrawAdoption undoes Adopt, unless the order has been sent. It needs Client.Token.
 func (c *Client) WithdrawAdoption(ctx context.Context, version uint64) (*Adoption, error) {
-	return call[*Adoption](ctx, c, http.MethodDelete, fmt.Sprint(adoptionPath, "?version=", version), nil)
+	return c.call[*Adoption](ctx, http.MethodDelete, fmt.Sprint(adoptionPath, "?version=", version), nil)
 }

@@ -18,7 +18,7 @@ const Latest = "latest"
 
 // Genesis returns the parameters of the node's chain (protocol §3).
 func (c *Client) Genesis(ctx context.Context) (*chain.Params, error) {
-	return get[*chain.Params](ctx, c, "/v1/genesis")
+	return c.get[*chain.Params](ctx, "/v1/genesis")
 }
 
 // Block returns a block by its height on the best chain, its hash (side branches too) or Latest.
@@ -43,17 +43,17 @@ func (c *Client) Block(ctx context.Context, ref string) (*chain.Block, error) {
 // they are large or the chain ends. If the PrevHash of a page does not match the page before, there
 // was a reorg in between.
 func (c *Client) Blocks(ctx context.Context, from uint64, limit int) ([]*chain.Block, error) {
-	return page(ctx, c, "/v1/blocks", from, limit, parseBlock)
+	return c.page(ctx, "/v1/blocks", from, limit, parseBlock)
 }
 
 // Headers is like Blocks, without transactions.
 func (c *Client) Headers(ctx context.Context, from uint64, limit int) ([]*chain.Header, error) {
-	return page(ctx, c, "/v1/headers", from, limit, parseHeader)
+	return c.page(ctx, "/v1/headers", from, limit, parseHeader)
 }
 
 // page fetches blocks or headers, and verifies that they have the requested heights.
-func page[T interface{ Cursor() chain.Cursor }](ctx context.Context, c *Client, path string, from uint64, limit int, parse func([]byte) (T, error)) ([]T, error) {
-	raws, err := get[[]json.RawMessage](ctx, c, fmt.Sprintf("%s?from=%d&limit=%d", path, from, limit))
+func (c *Client) page[T interface{ Cursor() chain.Cursor }](ctx context.Context, path string, from uint64, limit int, parse func([]byte) (T, error)) ([]T, error) {
+	raws, err := c.get[[]json.RawMessage](ctx, fmt.Sprintf("%s?from=%d&limit=%d", path, from, limit))
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (c *Client) Forks(ctx context.Context, depth uint64) ([]BlockInfo, error) {
 	if depth > 0 {
 		q.Set("depth", strconv.FormatUint(depth, 10))
 	}
-	return get[[]BlockInfo](ctx, c, "/v1/forks?"+q.Encode())
+	return c.get[[]BlockInfo](ctx, "/v1/forks?"+q.Encode())
 }
 
 // Reorg is a change of the best chain that reverted blocks, GET /v1/reorgs. The blocks of
@@ -181,10 +181,10 @@ type RevertedTransaction struct {
 
 // Reorgs returns the latest reorgs, at most limit.
 func (c *Client) Reorgs(ctx context.Context, limit int) ([]Reorg, error) {
-	return get[[]Reorg](ctx, c, "/v1/reorgs?limit="+strconv.Itoa(limit))
+	return c.get[[]Reorg](ctx, "/v1/reorgs?limit="+strconv.Itoa(limit))
 }
 
 // Reorg returns one reorg, with blocks and transactions.
 func (c *Client) Reorg(ctx context.Context, number uint64) (*Reorg, error) {
-	return get[*Reorg](ctx, c, "/v1/reorgs/"+strconv.FormatUint(number, 10))
+	return c.get[*Reorg](ctx, "/v1/reorgs/"+strconv.FormatUint(number, 10))
 }

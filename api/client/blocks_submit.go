@@ -37,5 +37,5 @@ type SubmittedBlock struct {
 // from gossip. A block that the node does not store is no error: the outcome says why. It needs
 // Client.Token.
 func (c *Client) SubmitBlock(ctx context.Context, raw []byte) (*SubmittedBlock, error) {
-	return call[*SubmittedBlock](ctx, c, http.MethodPost, "/v1/blocks", raw)
+	return c.call[*SubmittedBlock](ctx, http.MethodPost, "/v1/blocks", raw)
 }

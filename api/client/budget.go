@@ -18,7 +18,7 @@ type Budget struct {
 
 // Budget returns the budget for transactions without a fee.
 func (c *Client) Budget(ctx context.Context) (*Budget, error) {
-	return get[*Budget](ctx, c, "/v1/budget")
+	return c.get[*Budget](ctx, "/v1/budget")
 }
 
 // Wait estimates how long the budget delays the last of some transactions of one key, from the sum

@@ -16,7 +16,7 @@ func (c *Client) Decisions(ctx context.Context, from uint64, limit int) ([]chain
 }
 
 func (c *Client) decisions(ctx context.Context, from uint64, limit int, filter string) ([]chain.Handover, error) {
-	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d%s", from, limit, filter))
+	decisions, err := c.get[[]chain.Handover](ctx, fmt.Sprintf("/v1/decisions?from=%d&limit=%d%s", from, limit, filter))
 	for _, d := range decisions {
 		if d.Certificate == nil && d.Recovery == nil || d.After().Seq < from {
 			return nil, fmt.Errorf("%s/v1/decisions: want a certificate or recovery with a seq of at least %d", c.Redacted(), from)

@@ -48,13 +48,13 @@ type Interface struct {
 
 // Discovery returns the missing peers of the node, and the state of mDNS.
 func (c *Client) Discovery(ctx context.Context) (*Discovery, error) {
-	return get[*Discovery](ctx, c, "/v1/discovery")
+	return c.get[*Discovery](ctx, "/v1/discovery")
 }
 
 // ForgetPeers makes the node forget a remembered peer that is not connected, or all of them if id is
 // "all". It returns the ids of the forgotten peers. It needs the node's token.
 func (c *Client) ForgetPeers(ctx context.Context, id string) ([]string, error) {
-	return call[[]string](ctx, c, http.MethodDelete, adminPath+"peers?id="+url.QueryEscape(id), nil)
+	return c.call[[]string](ctx, http.MethodDelete, adminPath+"peers?id="+url.QueryEscape(id), nil)
 }
 
 // ConnectRequest is the body of POST /v1/admin/peers.
@@ -66,5 +66,5 @@ type ConnectRequest struct {
 // completed the handshake. Only a DNS name leads to more than one. If there is none, the error is a *Problem with
 // status 409 and the reason. It needs Client.Token.
 func (c *Client) ConnectPeer(ctx context.Context, address string) ([]Peer, error) {
-	return call[[]Peer](ctx, c, http.MethodPost, adminPath+"peers", ConnectRequest{Address: address})
+	return c.call[[]Peer](ctx, http.MethodPost, adminPath+"peers", ConnectRequest{Address: address})
 }

@@ -72,5 +72,5 @@ func (c *Client) listMentionsFrom(ctx context.Context, sha256 chain.Hash, from c
 	if after != "" {
 		path += "&after=" + after
 	}
-	return get[[]Record](ctx, c, path)
+	return c.get[[]Record](ctx, path)
 }

@@ -33,7 +33,7 @@ type OrganisationProposal struct {
 
 // Organisations returns the organisations of the chain. A chain without any is a *Problem.
 func (c *Client) Organisations(ctx context.Context) (*Organisations, error) {
-	return get[*Organisations](ctx, c, "/v1/organisations")
+	return c.get[*Organisations](ctx, "/v1/organisations")
 }
 
 // WriterPage is a page of an organisation's keys, GET /v1/organisations/{name}/writers.
@@ -57,7 +57,7 @@ func (c *Client) Writers(ctx context.Context, organisation string) iter.Seq2[Wri
 	return func(yield func(WriterEntry, error) bool) {
 		for after := ""; ; {
 			query := url.Values{"after": {after}, "limit": {"1000"}}
-			page, err := get[*WriterPage](ctx, c, "/v1/organisations/"+url.PathEscape(organisation)+"/writers?"+query.Encode())
+			page, err := c.get[*WriterPage](ctx, "/v1/organisations/"+url.PathEscape(organisation)+"/writers?"+query.Encode())
 			if err != nil {
 				yield(WriterEntry{}, err)
 				return
@@ -81,5 +81,5 @@ type Names map[chain.Address]string
 // BlockNames returns the organisations of the senders in a block, which ref names as for Block.
 // They are the node's word: only a receipt proves a name.
 func (c *Client) BlockNames(ctx context.Context, ref string) (Names, error) {
-	return get[Names](ctx, c, "/v1/blocks/"+url.PathEscape(ref)+"/names")
+	return c.get[Names](ctx, "/v1/blocks/"+url.PathEscape(ref)+"/names")
 }

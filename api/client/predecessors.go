@@ -9,5 +9,5 @@ import (
 // Predecessors returns the genesis files of the earlier ledgers that the node's operator has named. Nobody else
 // vouches for them, so do not use them as trust anchors.
 func (c *Client) Predecessors(ctx context.Context) ([]chain.Params, error) {
-	return get[[]chain.Params](ctx, c, "/v1/predecessors")
+	return c.get[[]chain.Params](ctx, "/v1/predecessors")
 }

@@ -69,7 +69,7 @@ type RecordEntry struct {
 // and nothing proves that there is none. Texts and file names are whole unless the query has Truncate.
 // A page ends after a few megabytes of them, so it may have fewer records than the limit.
 func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
-	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
+	page, err := c.get[*RecordPage](ctx, "/v1/records?"+q.values().Encode())
 	if err == nil && !q.Truncate {
 		page, err = c.withWholeTexts(ctx, q, page)
 	}

@@ -19,7 +19,7 @@ func (c *Client) withWholeTexts(ctx context.Context, q RecordQuery, page *Record
 	if !slices.ContainsFunc(page.Records, func(r RecordEntry) bool { return r.Truncated }) {
 		return page, nil
 	}
-	return get[*RecordPage](ctx, c, "/v1/records?whole_texts=true&"+q.values().Encode())
+	return c.get[*RecordPage](ctx, "/v1/records?whole_texts=true&"+q.values().Encode())
 }
 
 // completeMention takes long data from its transaction.

@@ -20,7 +20,7 @@ func (c *Client) findReverted(ctx context.Context, id chain.Hash) (*chain.Transa
 	searched := map[chain.Hash]bool{} // The branches of several reorgs can have the same heights.
 	before := ""
 	for range searchedReorgs / reorgsPerPage {
-		reorgs, err := get[[]Reorg](ctx, c, fmt.Sprintf("/v1/reorgs?limit=%d%s", reorgsPerPage, before))
+		reorgs, err := c.get[[]Reorg](ctx, fmt.Sprintf("/v1/reorgs?limit=%d%s", reorgsPerPage, before))
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (c *Client) findReverted(ctx context.Context, id chain.Hash) (*chain.Transa
 func (c *Client) searchSideBlocks(ctx context.Context, id chain.Hash, from, to uint64, searched map[chain.Hash]bool) (*chain.Transaction, error) {
 	for low := from; low < to; low += heightsPerPage {
 		high := min(low+heightsPerPage, to)
-		infos, err := get[[]BlockInfo](ctx, c, fmt.Sprintf("/v1/forks?to=%d&depth=%d", high, high-low))
+		infos, err := c.get[[]BlockInfo](ctx, fmt.Sprintf("/v1/forks?to=%d&depth=%d", high, high-low))
 		if err != nil {
 			return nil, err
 		}

@@ -32,16 +32,16 @@ type TokenRequest struct {
 
 // AddToken makes a reading token. It needs the token of api.token.
 func (c *Client) AddToken(ctx context.Context, request TokenRequest) (*TokenInfo, error) {
-	return call[*TokenInfo](ctx, c, http.MethodPost, tokensPath, request)
+	return c.call[*TokenInfo](ctx, http.MethodPost, tokensPath, request)
 }
 
 // Tokens returns the reading tokens, the oldest first. It needs the token of api.token.
 func (c *Client) Tokens(ctx context.Context) ([]TokenInfo, error) {
-	return get[[]TokenInfo](ctx, c, tokensPath)
+	return c.get[[]TokenInfo](ctx, tokensPath)
 }
 
 // RevokeToken ends a reading token and reports whether there was one. It needs the token of api.token.
 func (c *Client) RevokeToken(ctx context.Context, name string) (bool, error) {
-	r, err := call[Revoked](ctx, c, http.MethodDelete, tokensPath+"?name="+url.QueryEscape(name), nil)
+	r, err := c.call[Revoked](ctx, http.MethodDelete, tokensPath+"?name="+url.QueryEscape(name), nil)
 	return r.Revoked, err
 }

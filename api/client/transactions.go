@@ -115,7 +115,7 @@ func (c *Client) submit(ctx context.Context, tx *chain.Transaction) (Submitted, 
 	if tx == nil {
 		return Submitted{}, errNilTransaction
 	}
-	s, err := call[Submitted](ctx, c, http.MethodPost, submitPath, tx.Raw())
+	s, err := c.call[Submitted](ctx, http.MethodPost, submitPath, tx.Raw())
 	if err == nil && s.ID != tx.ID() {
 		return s, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.Redacted(), tx.ID(), s.ID)
 	}
@@ -139,7 +139,7 @@ func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Out
 		}
 		lines = append(append(lines, tx.Raw()...), '\n')
 	}
-	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, batchPath, lines)
+	outcomes, err := c.call[[]Outcome](ctx, http.MethodPost, batchPath, lines)
 	if err == nil && len(outcomes) != len(txs) {
 		return nil, fmt.Errorf("%s: submitted %d transactions, got %d outcomes", c.Redacted(), len(txs), len(outcomes))
 	}
@@ -149,7 +149,7 @@ func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Out
 // Transaction returns the status of a transaction. An unknown one has StateUnknown, which means
 // "not yet" if the status has a BehindCode.
 func (c *Client) Transaction(ctx context.Context, id chain.Hash) (*TxStatus, error) {
-	s, err := get[*TxStatus](ctx, c, "/v1/transactions/"+id.String())
+	s, err := c.get[*TxStatus](ctx, "/v1/transactions/"+id.String())
 	if err != nil {
 		return nil, err
 	}
@@ -246,13 +246,13 @@ func (c *Client) VerifyReceipt(ctx context.Context, raw []byte) (*ReceiptCheck, 
 	if trusted := c.TrustedRecoveries(); len(trusted) > 0 {
 		path += "?recovery=" + strings.ReplaceAll(string(chainview.JoinRecoveries(trusted)), " ", ",")
 	}
-	return call[*ReceiptCheck](ctx, c, http.MethodPost, path, raw)
+	return c.call[*ReceiptCheck](ctx, http.MethodPost, path, raw)
 }
 
 // Explain checks every rule on the JSON of a block or transaction, in any layout, which the node need
 // not have. It returns the results in the order of the checks.
 func (c *Client) Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, error) {
-	return call[[]chain.RuleResult](ctx, c, http.MethodPost, explainPath, raw)
+	return c.call[[]chain.RuleResult](ctx, http.MethodPost, explainPath, raw)
 }
 
 // Pool is the pool of waiting transactions, GET /v1/pool.
@@ -295,7 +295,7 @@ func (c *Client) Pool(ctx context.Context, limit, size int) (*Pool, error) {
 	if size > 0 {
 		q.Set("size", strconv.Itoa(size))
 	}
-	p, err := get[*Pool](ctx, c, "/v1/pool?"+q.Encode())
+	p, err := c.get[*Pool](ctx, "/v1/pool?"+q.Encode())
 	if err != nil {
 		return nil, err
 	}
@@ -323,7 +323,7 @@ type Account struct {
 
 // Account returns an account at the node's tip. An address that was never used has an empty one.
 func (c *Client) Account(ctx context.Context, a chain.Address) (*Account, error) {
-	return get[*Account](ctx, c, "/v1/accounts/"+url.PathEscape(string(a)))
+	return c.get[*Account](ctx, "/v1/accounts/"+url.PathEscape(string(a)))
 }
 
 // History is a page of an account's history, GET /v1/accounts/{address}/history.
@@ -359,7 +359,7 @@ type HistoryEntry struct {
 // page, give its History.Next as before; the first page has "".
 func (c *Client) History(ctx context.Context, a chain.Address, before string, limit int) (*History, error) {
 	q := url.Values{"before": {before}, "limit": {strconv.Itoa(limit)}}
-	return get[*History](ctx, c, "/v1/accounts/"+url.PathEscape(string(a))+"/history?"+q.Encode())
+	return c.get[*History](ctx, "/v1/accounts/"+url.PathEscape(string(a))+"/history?"+q.Encode())
 }
 
 // Record is a transaction whose data has a SHA-256 in hex, or hashes to it, GET

@@ -36,7 +36,7 @@ func bySeq(a, b chain.Handover) int { return cmp.Compare(a.After().Seq, b.After(
 
 // decisions is Finality.Decisions.
 func (v view) decisions(seq uint64, limit int) ([]chain.Handover, error) {
-	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	last, err := v.load(decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -56,7 +56,7 @@ func (v view) decisions(seq uint64, limit int) ([]chain.Handover, error) {
 
 // proofFrom is Snapshot.ProofFrom. Heights grow with seq, so it bisects the decisions.
 func (v view) proofFrom(height uint64) (*chain.Proof, error) {
-	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	last, err := v.load(decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -84,7 +84,7 @@ func (v view) proofFrom(height uint64) (*chain.Proof, error) {
 
 // keepCertificates keeps what receipts need of a new decision, of the last one, and of those between the two.
 func (w *writer) keepCertificates(d *chain.Handover, handover bool, earlier []*chain.Certificate) error {
-	last, err := load(w.disk, decisionKey, decodeJSON[chain.Handover])
+	last, err := w.disk.load(decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
 		last, err = noDecision(), nil
 	}

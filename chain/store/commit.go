@@ -75,7 +75,7 @@ func (s *Store) Commit(b Batch) error {
 	defer s.observe(StageCommit, time.Now())
 	s.committing.Lock()
 	defer s.committing.Unlock()
-	w, err := read(s, func(v view) (*writer, error) {
+	w, err := s.read(func(v view) (*writer, error) {
 		w := newWriter(v, s.db.newBatch(b.size()))
 		if len(b.Apply) > 0 {
 			w.accounts = make(map[chain.Address]chain.Account, len(b.Apply[0].Diff))

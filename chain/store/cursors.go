@@ -117,7 +117,7 @@ func (v view) checkLastTip(db *database) error {
 func (s *Store) loadLast(v view) error {
 	tip, tipErr := v.tip()
 	s.tip = tip.Header.Cursor()
-	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	last, err := v.load(decisionKey, decodeJSON[chain.Handover])
 	if s.decision = nil; err == nil {
 		s.decision = &last
 	}

@@ -33,7 +33,7 @@ func (w *writer) setGap(g Gap) error {
 
 // Gaps returns at most limit gaps, the newest first.
 func (f Finality) Gaps(limit int) ([]Gap, error) {
-	return read(f.store, func(v view) ([]Gap, error) { return v.gaps(limit) })
+	return f.store.read(func(v view) ([]Gap, error) { return v.gaps(limit) })
 }
 
 func (v view) gaps(limit int) ([]Gap, error) {
@@ -116,7 +116,7 @@ func (w *writer) keepWithGaps(list []chain.Handover, gaps []Gap) (err error) {
 // mergeGap returns the ends of a gap, the handovers in it and the new certificates, ascending;
 // ErrNotFound if the store has no such gap.
 func (v view) mergeGap(g Gap, certificates []*chain.Certificate) (list []chain.Handover, err error) {
-	if stored, err := load(v, gapKey(g.After), decodeJSON[Gap]); err != nil || stored != g {
+	if stored, err := v.load(gapKey(g.After), decodeJSON[Gap]); err != nil || stored != g {
 		return nil, cmp.Or(err, ErrNotFound)
 	}
 	if g.After == 0 {

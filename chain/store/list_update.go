@@ -113,7 +113,7 @@ func (u *listUpdate) run() error {
 
 // listed returns the zero value if the store lacks the row, or the block that it names.
 func (v view) listed(part []byte) (chain.Cursor, error) {
-	hash, err := load(v, part, func(key, value []byte) (chain.Hash, error) {
+	hash, err := v.load(part, func(key, value []byte) (chain.Hash, error) {
 		if bytes.Equal(key, logsListedKey) {
 			value = bytes.TrimPrefix(value, logsListedPrefix)
 		}

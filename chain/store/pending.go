@@ -4,7 +4,7 @@ import "github.com/lp2pnode/lp2pnode/chain"
 
 // PendingTransaction returns one waiting transaction; ErrNotFound.
 func (s *Store) PendingTransaction(id chain.Hash) (Pending, error) {
-	return read(s, func(v view) (Pending, error) {
+	return s.read(func(v view) (Pending, error) {
 		key := hashKey(pendingRow, id)
 		value, err := v.get(key)
 		if err != nil {
@@ -19,7 +19,7 @@ func (s *Store) PendingTransaction(id chain.Hash) (Pending, error) {
 func (s *Store) EachPending(f func(Pending) error) error {
 	const pageSize = 32
 	for low := []byte{pendingRow}; ; {
-		page, err := read(s, func(v view) ([]Pending, error) {
+		page, err := s.read(func(v view) ([]Pending, error) {
 			return collect(v.rows(low, after(pendingRow), false), pageSize, decodePending)
 		})
 		if err != nil || len(page) == 0 {

@@ -57,7 +57,7 @@ type Pending struct {
 
 // read calls f while no batch is being committed. After a failed write it returns
 // ErrFailed, since Pebble then shows batches that are not on disk.
-func read[T any](s *Store, f func(view) (T, error)) (T, error) {
+func (s *Store) read[T any](f func(view) (T, error)) (T, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if err := s.usable(); err != nil {
@@ -69,17 +69,17 @@ func read[T any](s *Store, f func(view) (T, error)) (T, error) {
 
 // BlockInfo returns a block's header and where it came from; ErrNotFound.
 func (s *Store) BlockInfo(hash chain.Hash) (BlockInfo, error) {
-	return read(s, func(v view) (BlockInfo, error) { return v.info(hash) })
+	return s.read(func(v view) (BlockInfo, error) { return v.info(hash) })
 }
 
 // Has reports whether a block is stored.
 func (s *Store) Has(hash chain.Hash) (bool, error) {
-	return read(s, func(v view) (bool, error) { return v.has(hashKey(headerRow, hash)) })
+	return s.read(func(v view) (bool, error) { return v.has(hashKey(headerRow, hash)) })
 }
 
 // RawHeader returns the canonical bytes of a block's header; ErrNotFound.
 func (s *Store) RawHeader(hash chain.Hash) ([]byte, error) {
-	return read(s, func(v view) ([]byte, error) {
+	return s.read(func(v view) ([]byte, error) {
 		value, err := v.header(hash)
 		return value.header, err
 	})
@@ -87,41 +87,41 @@ func (s *Store) RawHeader(hash chain.Hash) ([]byte, error) {
 
 // RawHeaders is RawHeader for many blocks, and takes much less time for each.
 func (s *Store) RawHeaders(hashes []chain.Hash) ([][]byte, error) {
-	return read(s, func(v view) ([][]byte, error) { return v.rawHeaders(hashes) })
+	return s.read(func(v view) ([][]byte, error) { return v.rawHeaders(hashes) })
 }
 
 // RawBlock returns a block's canonical bytes; ErrNotFound.
 func (s *Store) RawBlock(hash chain.Hash) ([]byte, error) {
 	defer s.observe(StageBlock, time.Now())
-	return read(s, func(v view) ([]byte, error) { return v.rawBlock(hash) })
+	return s.read(func(v view) ([]byte, error) { return v.rawBlock(hash) })
 }
 
 // Block returns a block. It checks what DecodeBlock checks; ErrNotFound.
 func (s *Store) Block(hash chain.Hash) (*chain.Block, error) {
 	defer s.observe(StageBlock, time.Now())
-	return read(s, func(v view) (*chain.Block, error) { return v.block(hash) })
+	return s.read(func(v view) (*chain.Block, error) { return v.block(hash) })
 }
 
 // HashAt returns the hash of the best chain's block at a height; ErrNotFound
 // above the tip.
 func (s *Store) HashAt(height uint64) (chain.Hash, error) {
-	return read(s, func(v view) (chain.Hash, error) { return v.hash(numberKey(heightRow, height)) })
+	return s.read(func(v view) (chain.Hash, error) { return v.hash(numberKey(heightRow, height)) })
 }
 
 // HeaderAt returns the header of the best chain's block at a height; ErrNotFound above the tip.
 func (s *Store) HeaderAt(height uint64) (chain.Header, error) {
-	return read(s, func(v view) (chain.Header, error) { return v.headerAt(height) })
+	return s.read(func(v view) (chain.Header, error) { return v.headerAt(height) })
 }
 
 // OnBestChain reports whether a block is on the best chain.
 func (s *Store) OnBestChain(c chain.Cursor) (bool, error) {
-	return read(s, func(v view) (bool, error) { return v.onBestChain(c) })
+	return s.read(func(v view) (bool, error) { return v.onBestChain(c) })
 }
 
 // BlockWithUndoData returns what is needed to revert the best chain's block at a height.
 func (s *Store) BlockWithUndoData(height uint64) (DisconnectedBlock, error) {
 	defer s.observe(StageBlock, time.Now())
-	return read(s, func(v view) (d DisconnectedBlock, err error) {
+	return s.read(func(v view) (d DisconnectedBlock, err error) {
 		if d.Block, err = v.blockAt(height); err != nil {
 			return d, err
 		}
@@ -133,7 +133,7 @@ func (s *Store) BlockWithUndoData(height uint64) (DisconnectedBlock, error) {
 // Hashes returns the hashes of the best chain from a height upwards, at most
 // limit of them, all read at one moment.
 func (s *Store) Hashes(from uint64, limit int) ([]chain.Hash, error) {
-	return read(s, func(v view) ([]chain.Hash, error) {
+	return s.read(func(v view) ([]chain.Hash, error) {
 		return collect(v.rows(numberKey(heightRow, from), after(heightRow), false), limit, decodeHash)
 	})
 }
@@ -141,17 +141,17 @@ func (s *Store) Hashes(from uint64, limit int) ([]chain.Hash, error) {
 // At returns all blocks at a height, side branches included, in the order of their
 // hashes. It returns none above the highest block.
 func (s *Store) At(height uint64) ([]BlockInfo, error) {
-	return read(s, func(v view) ([]BlockInfo, error) { return v.at(height) })
+	return s.read(func(v view) ([]BlockInfo, error) { return v.at(height) })
 }
 
 // Account returns an account at the best tip. It is zero if it was never used.
 func (s *Store) Account(a chain.Address) (chain.Account, error) {
-	return read(s, func(v view) (chain.Account, error) { return v.account(a) })
+	return s.read(func(v view) (chain.Account, error) { return v.account(a) })
 }
 
 // UndoData returns what a block of the best chain changed; ErrNotFound for others.
 func (s *Store) UndoData(hash chain.Hash) (chain.Diff, error) {
-	return read(s, func(v view) (chain.Diff, error) { return v.undo(hash) })
+	return s.read(func(v view) (chain.Diff, error) { return v.undo(hash) })
 }
 
 // UndoDataOf is UndoData for a caller that needs only one account. It may leave out the others.
@@ -160,8 +160,8 @@ func (s *Store) UndoDataOf(hash chain.Hash, a chain.Address) (chain.Diff, error)
 	if err != nil {
 		return nil, fmt.Errorf("read account: %w", err)
 	}
-	return read(s, func(v view) (chain.Diff, error) {
-		return load(v, hashKey(undoRow, hash), func(key, value []byte) (chain.Diff, error) { return decodeDiffOf(public, key, value) })
+	return s.read(func(v view) (chain.Diff, error) {
+		return v.load(hashKey(undoRow, hash), func(key, value []byte) (chain.Diff, error) { return decodeDiffOf(public, key, value) })
 	})
 }
 
@@ -171,7 +171,7 @@ func (s *Store) Fees(h *chain.Header) (sum uint64, size int, err error) {
 		return 0, 0, nil
 	}
 	key := hashKey(bodyRow, h.Hash)
-	body, err := read(s, func(v view) ([]byte, error) { return v.get(key) })
+	body, err := s.read(func(v view) ([]byte, error) { return v.get(key) })
 	if err != nil {
 		return 0, 0, required(key, err)
 	}
@@ -191,14 +191,14 @@ var beforeFee = []byte(`,"fee":`)
 
 // Transaction returns the location of a transaction on the best chain; ErrNotFound.
 func (s *Store) Transaction(id chain.Hash) (Location, error) {
-	return read(s, func(v view) (Location, error) { return v.transaction(id) })
+	return s.read(func(v view) (Location, error) { return v.transaction(id) })
 }
 
 // IncludedTransaction returns a transaction of the best chain and its location, as they were
 // at one moment; ErrNotFound. It decodes no other transaction of the block.
 func (s *Store) IncludedTransaction(id chain.Hash) (t *chain.Transaction, at Location, err error) {
-	t, err = read(s, func(v view) (*chain.Transaction, error) {
-		p, err := load(v, hashKey(txRow, id), decodeTxPos)
+	t, err = s.read(func(v view) (*chain.Transaction, error) {
+		p, err := v.load(hashKey(txRow, id), decodeTxPos)
 		if err != nil {
 			return nil, err
 		}
@@ -249,7 +249,7 @@ func (s *Store) History(a chain.Address, before *TxPos, limit int) ([]Location, 
 	if err != nil {
 		return nil, fmt.Errorf("read account: %w", err)
 	}
-	return read(s, func(v view) ([]Location, error) {
+	return s.read(func(v view) ([]Location, error) {
 		return v.locations(txPosKey(accountTxRow, public, TxPos{}), txPosKey(accountTxRow, public, end), limit, true)
 	})
 }
@@ -258,17 +258,17 @@ func (s *Store) History(a chain.Address, before *TxPos, limit int) ([]Location, 
 // (protocol §4). Level 0 has the leaves, the tip's included. ErrNotFound for a node
 // that is not complete.
 func (s *Store) HistoryNode(level uint, index uint64) (chain.Hash, error) {
-	return read(s, func(v view) (chain.Hash, error) { return v.node(level, index) })
+	return s.read(func(v view) (chain.Hash, error) { return v.node(level, index) })
 }
 
 // StateAt returns the state after any stored block; ErrNotFound.
 func (s *Store) StateAt(hash chain.Hash) (chain.State, error) {
-	return read(s, func(v view) (chain.State, error) { return v.stateAt(hash) })
+	return s.read(func(v view) (chain.State, error) { return v.stateAt(hash) })
 }
 
 // Tip returns the state of the best chain.
 func (s *Store) Tip() (chain.State, error) {
-	return read(s, func(v view) (chain.State, error) {
+	return s.read(func(v view) (chain.State, error) {
 		h, err := v.requiredHash(tipKey)
 		if err != nil {
 			return chain.State{}, err
@@ -281,12 +281,12 @@ func (s *Store) Tip() (chain.State, error) {
 // Reorgs returns the reorgs, the latest first: at most limit of them,
 // before a number if there is one.
 func (s *Store) Reorgs(before *uint64, limit int) ([]Reorg, error) {
-	return read(s, func(v view) ([]Reorg, error) { return v.reorgs(before, limit) })
+	return s.read(func(v view) ([]Reorg, error) { return v.reorgs(before, limit) })
 }
 
 // Pending returns the waiting transactions in the order of their ids.
 func (s *Store) Pending() ([]Pending, error) {
-	return read(s, func(v view) ([]Pending, error) {
+	return s.read(func(v view) ([]Pending, error) {
 		return collect(v.rows([]byte{pendingRow}, after(pendingRow), false), math.MaxInt, decodePending)
 	})
 }
@@ -375,7 +375,7 @@ func collect[T any](rows iter.Seq2[row, error], limit int, decode func(key, valu
 }
 
 // load decodes one row; ErrNotFound.
-func load[T any](v view, key []byte, decode func(key, value []byte) (T, error)) (T, error) {
+func (v view) load[T any](key []byte, decode func(key, value []byte) (T, error)) (T, error) {
 	value, err := v.get(key)
 	if err != nil {
 		var none T
@@ -385,7 +385,7 @@ func load[T any](v view, key []byte, decode func(key, value []byte) (T, error)) 
 }
 
 func (v view) header(h chain.Hash) (headerValue, error) {
-	return load(v, hashKey(headerRow, h), decodeHeaderValue)
+	return v.load(hashKey(headerRow, h), decodeHeaderValue)
 }
 
 // rawHeaders reads the rows in the order of their keys with one iterator, which opens each table only once.
@@ -492,7 +492,7 @@ func (v view) headerAt(height uint64) (chain.Header, error) {
 }
 
 func (v view) transaction(id chain.Hash) (Location, error) {
-	p, err := load(v, hashKey(txRow, id), decodeTxPos)
+	p, err := v.load(hashKey(txRow, id), decodeTxPos)
 	if err != nil {
 		return Location{}, err
 	}
@@ -508,7 +508,7 @@ func (v view) onBestChain(c chain.Cursor) (bool, error) {
 }
 
 func (v view) undo(h chain.Hash) (chain.Diff, error) {
-	return load(v, hashKey(undoRow, h), decodeDiff)
+	return v.load(hashKey(undoRow, h), decodeDiff)
 }
 
 func (v view) account(a chain.Address) (chain.Account, error) {
@@ -516,7 +516,7 @@ func (v view) account(a chain.Address) (chain.Account, error) {
 	if err != nil {
 		return chain.Account{}, fmt.Errorf("read account: %w", err)
 	}
-	account, err := load(v, accountKey(public), decodeAccount)
+	account, err := v.load(accountKey(public), decodeAccount)
 	if errors.Is(err, ErrNotFound) {
 		return chain.Account{}, nil
 	}
@@ -524,7 +524,7 @@ func (v view) account(a chain.Address) (chain.Account, error) {
 }
 
 func (v view) hash(key []byte) (chain.Hash, error) {
-	return load(v, key, decodeHash)
+	return v.load(key, decodeHash)
 }
 
 // requiredHash is hash of a row that another row refers to.

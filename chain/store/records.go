@@ -72,7 +72,7 @@ func (s *Store) Records(q RecordQuery) (page RecordPage, err error) {
 // TransactionsWithHash returns the transactions of the best chain that record a hash, as chain.DataHashes finds it:
 // the earliest first, and at most limit of them. It begins after the position from, unless that is nil.
 func (s *Store) TransactionsWithHash(h chain.Hash, from *TxPos, limit int) ([]Location, error) {
-	return read(s, func(v view) ([]Location, error) {
+	return s.read(func(v view) ([]Location, error) {
 		low, high := txPosRange(dataHashRow, h[:], from, false)
 		return v.locations(low, high, limit, false)
 	})
@@ -169,7 +169,7 @@ func (s *recordSearch) fill(page *RecordPage) error {
 // candidates iterates over the positions that an index has for the query.
 func (s *recordSearch) candidates(yield func(TxPos, error) bool) {
 	if s.ID != nil {
-		if at, err := load(s.view, hashKey(txRow, *s.ID), decodeTxPos); !errors.Is(err, ErrNotFound) {
+		if at, err := s.load(hashKey(txRow, *s.ID), decodeTxPos); !errors.Is(err, ErrNotFound) {
 			yield(at, err)
 		}
 		return

@@ -12,7 +12,7 @@ import (
 // deletes no block.
 func (f Finality) Abandon(r chain.Recovery, height uint64) error {
 	return f.saveRecovery(r, func(w *writer) error {
-		last, err := load(w.disk, decisionKey, decodeJSON[chain.Handover])
+		last, err := w.disk.load(decisionKey, decodeJSON[chain.Handover])
 		if errors.Is(err, ErrNotFound) {
 			return nil
 		}

@@ -17,7 +17,7 @@ func (s *Store) WithSnapshot(f func(Snapshot) error) (err error) {
 	if done := s.swapping.Load(); done != nil {
 		<-*done
 	}
-	snapshot, err := read(s, func(view) (*pebble.Snapshot, error) {
+	snapshot, err := s.read(func(view) (*pebble.Snapshot, error) {
 		s.copying.Add(1)
 		return s.db.NewSnapshot(), nil
 	})

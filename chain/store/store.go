@@ -313,6 +313,6 @@ func (s *Store) ReadOnly() bool { return s.db.readOnly }
 
 // Metrics returns Pebble's metrics, or false if the store is closed or has failed.
 func (s *Store) Metrics() (*pebble.Metrics, bool) {
-	metrics, err := read(s, func(view) (*pebble.Metrics, error) { return s.db.Metrics(), nil })
+	metrics, err := s.read(func(view) (*pebble.Metrics, error) { return s.db.Metrics(), nil })
 	return metrics, err == nil
 }

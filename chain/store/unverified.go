@@ -82,7 +82,7 @@ func (s *Store) Unverified() *Unverified { return s.unverified.Load() }
 // setUnverified replaces the mark of the store, or removes it if u is nil. A Repair cannot swap the
 // database meanwhile.
 func (s *Store) setUnverified(u *Unverified) error {
-	_, err := read(s, func(view) (any, error) {
+	_, err := s.read(func(view) (any, error) {
 		path := s.db.fs.PathJoin(s.db.path, unverifiedName)
 		if u != nil {
 			s.unverified.Store(u) // a fault counts even if it cannot be saved
@@ -104,7 +104,7 @@ func (v view) verifyLastBlocks(db *database) error {
 	if err != nil {
 		return err
 	}
-	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	last, err := v.load(decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) {
 		return cmp.Or(v.checkLastTip(db), v.verifyBlock(tip.Header.Cursor()))
 	}

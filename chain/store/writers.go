@@ -33,7 +33,7 @@ func appendWriterRows(rows []row, k publicKeys, height uint64, diff chain.Diff) 
 // Writers returns at most limit keys of an organisation at the tip, the oldest first, after a
 // position if there is one.
 func (s *Store) Writers(organisation string, from *TxPos, limit int) ([]WriterEntry, error) {
-	return read(s, func(v view) ([]WriterEntry, error) {
+	return s.read(func(v view) ([]WriterEntry, error) {
 		return collect(v.rowsAfter(writerRow, subjectKey(organisation), from, false), limit, func(key, value []byte) (e WriterEntry, err error) {
 			if e.Position, err = splitTxPos(key); err != nil {
 				return e, err
@@ -51,7 +51,7 @@ func (s *Store) Writers(organisation string, from *TxPos, limit int) ([]WriterEn
 // Writer returns the organisation and state of a key at the tip. On a chain without
 // organisations, it reads nothing.
 func (s *Store) Writer(key chain.Address) (chain.Writer, error) {
-	return read(s, func(v view) (chain.Writer, error) { return v.writer(key) })
+	return s.read(func(v view) (chain.Writer, error) { return v.writer(key) })
 }
 
 // Writer is like Store.Writer.

@@ -58,7 +58,7 @@ On a chain with organisations, the command also shows which organisation the key
 		case named:
 			return showWriterAccount(ctx, c, node, address)
 		}
-		return show(c, func(out *printer, a *client.Account) {
+		return c.show(func(out *printer, a *client.Account) {
 			printAccount(out, a)
 			if a.Balance > 0 || len(args) > 0 {
 				return
@@ -78,7 +78,7 @@ func rewardAddress(status *client.Status) chain.Address {
 // showRewards shows the account that receives the rewards of the node, and how to spend them.
 func showRewards(ctx context.Context, c *cli, node *client.Client, status *client.Status) error {
 	own := chain.Address(status.PeerID)
-	return show(c, func(out *printer, a *client.Account) {
+	return c.show(func(out *printer, a *client.Account) {
 		printAccount(out, a)
 		switch {
 		case a.Address != own:
@@ -93,7 +93,7 @@ func showRewards(ctx context.Context, c *cli, node *client.Client, status *clien
 
 // showWriterAccount shows an account of a chain with organisations, and why its key may not write.
 func showWriterAccount(ctx context.Context, c *cli, node *client.Client, address chain.Address) error {
-	return show(c, func(out *printer, a *client.Account) {
+	return c.show(func(out *printer, a *client.Account) {
 		out.row("address", a.Address)
 		out.row("organisation", cmp.Or(a.Writer.Organisation, "none"))
 		if a.Writer.State != "" {

@@ -31,7 +31,7 @@ func showAccountHistory(ctx context.Context, c *cli, node *client.Client, addres
 		return err
 	}
 	account, err := node.Account(ctx, address)
-	return show(c, printAccountHistory)(accountHistory{account, history}, err)
+	return c.show(printAccountHistory)(accountHistory{account, history}, err)
 }
 
 func printAccountHistory(out *printer, h accountHistory) {

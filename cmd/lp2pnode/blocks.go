@@ -74,7 +74,7 @@ func showHeaders(ctx context.Context, c *cli, node *client.Client, status *clien
 	}
 	headers, err := readPages(ctx, from, limit, node.Headers)
 	if err != nil || !hasOrganisations(ctx, node) {
-		return show(c, func(out *printer, headers []*chain.Header) { printHeaders(out, headers, miners, turns) })(headers, err)
+		return c.show(func(out *printer, headers []*chain.Header) { printHeaders(out, headers, miners, turns) })(headers, err)
 	}
 	c.out.headings("HEIGHT", "TIME", "HASH", "TXS", makerColumn(turns), "NOTE", "WRITERS").abridge("TXS", "NOTE", "TIME")
 	for _, h := range headers {
@@ -147,7 +147,7 @@ the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 		if err == nil && !isHeight(ref) && ref != "latest" { // Those always name a block of the best chain.
 			isSide, err = isOnSideBranch(ctx, node, b)
 		}
-		return show(c, func(out *printer, b *chain.Block) {
+		return c.show(func(out *printer, b *chain.Block) {
 			if isSide {
 				out.row("state", "on a side branch, not on the best chain")
 			}

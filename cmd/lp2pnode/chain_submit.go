@@ -48,7 +48,7 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 		if err != nil {
 			return adviseSubmitter(ctx, node, err)
 		}
-		if err := show(c, printSubmittedBlock)(result, nil); err != nil {
+		if err := c.show(printSubmittedBlock)(result, nil); err != nil {
 			return err
 		}
 		return notStored(result)

@@ -268,7 +268,7 @@ func problemOf(err error) *client.Problem {
 
 // show returns a function that prints an answer: as JSON for programs, with text for
 // people.
-func show[T any](c *cli, text func(*printer, T)) func(T, error) error {
+func (c *cli) show[T any](text func(*printer, T)) func(T, error) error {
 	return func(answer T, err error) error {
 		c.hasResult = c.hasResult || err == nil
 		switch {
@@ -284,7 +284,7 @@ func show[T any](c *cli, text func(*printer, T)) func(T, error) error {
 
 // showf prints an answer as JSON for programs, or a message for people.
 func (c *cli) showf(answer any, format string, args ...any) error {
-	return show(c, func(out *printer, _ any) { out.printf(format, args...) })(answer, nil)
+	return c.show(func(out *printer, _ any) { out.printf(format, args...) })(answer, nil)
 }
 
 // readInput returns the text of a regular file, at most limit bytes. If stdin is not nil, the path "-" means stdin.

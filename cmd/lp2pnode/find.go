@@ -226,7 +226,7 @@ func (l *lookup) find(ctx context.Context, file, receipt string) (err error) {
 	if err == nil && l.json {
 		err = list.end(answer.RecordPage, answer)
 	} else {
-		err = show(l.cli, func(out *printer, f found) {
+		err = l.show(func(out *printer, f found) {
 			if f.Receipt != nil {
 				out.printf("\n")
 				printReceiptFile(out, f.Receipt)

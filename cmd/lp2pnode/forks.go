@@ -54,7 +54,7 @@ parties and the text.`,
 		if err == nil && !c.json {
 			err = report.askStatus(ctx, c, node)
 		}
-		return show(c, printForks)(report, err)
+		return c.show(printForks)(report, err)
 	})
 }
 

@@ -201,7 +201,7 @@ func newExplain(c *cli) *cobra.Command {
 				return fmt.Errorf("the list of errors does not have %.200q (see lp2pnode help errors, or lp2pnode help health for the "+
 					"codes of status and doctor, or lp2pnode help verdicts for those of verify)", message)
 			}
-			return show(c, func(out *printer, _ any) {
+			return c.show(func(out *printer, _ any) {
 				out.row("message", found.Message)
 				out.row("why", found.Why)
 				out.row("what to do", found.Do)

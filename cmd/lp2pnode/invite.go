@@ -40,7 +40,7 @@ until it expires or is used up.`,
 		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}
-		if err := show(c, printInvitation)(node.Invite(ctx, validFor, uses)); err != nil || c.json {
+		if err := c.show(printInvitation)(node.Invite(ctx, validFor, uses)); err != nil || c.json {
 			return err
 		}
 		if _, err := node.Organisations(ctx); err == nil { // other chains have none
@@ -93,7 +93,7 @@ func newInviteList(c *cli) *cobra.Command {
 		Short:   "List the invitations of a running node, and who has joined.",
 		Example: "  lp2pnode invite list",
 	})), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, printInvitations)(node.Invitations(ctx))
+		return c.show(printInvitations)(node.Invitations(ctx))
 	})
 }
 

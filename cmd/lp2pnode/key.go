@@ -55,7 +55,7 @@ func newKeyShow(k *keyring) *cobra.Command {
 		Short:   "Show a key's address and file, without revealing the private key.",
 		Example: "  lp2pnode key show alice",
 	}), func(ctx context.Context, args []string) error {
-		return show(k.cli, printKey)(k.lookUpKey(ctx, first(args)))
+		return k.show(printKey)(k.lookUpKey(ctx, first(args)))
 	})
 }
 
@@ -80,7 +80,7 @@ func newKeyNew(k *keyring) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return show(k.cli, func(out *printer, e keys.Entry) {
+		return k.show(func(out *printer, e keys.Entry) {
 			k.printNewKey(out, e)
 			switch params, err := readGenesis(filepath.Join(k.options.node.DataDir, node.GenesisFile), nil); {
 			case err != nil: // the use of a key depends on the chain
@@ -231,7 +231,7 @@ passphrase unless you pass --no-passphrase.`,
 		if err == nil && path != "-" && !encrypted {
 			fmt.Fprintf(k.err, "%s still has the key without encryption\n", path)
 		}
-		return show(k.cli, k.printNewKey)(entry, err)
+		return k.show(k.printNewKey)(entry, err)
 	})
 }
 

@@ -38,7 +38,7 @@ the same key may end up with a single record.`,
 		if err != nil {
 			return err
 		}
-		return show(k.cli, k.printAddedKey)(k.store().AddAgent(args[0], key.Address()))
+		return k.show(k.printAddedKey)(k.store().AddAgent(args[0], key.Address()))
 	}))
 }
 

@@ -36,7 +36,7 @@ func newKeyList(k *keyring) *cobra.Command {
 				listed[i].Balance = &balances[i]
 			}
 		}
-		if err := show(k.cli, printKeys)(listed, nil); err != nil || len(wrong) == 0 {
+		if err := k.show(printKeys)(listed, nil); err != nil || len(wrong) == 0 {
 			return err
 		}
 		return problems(wrong)

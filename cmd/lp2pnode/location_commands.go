@@ -49,7 +49,7 @@ marks the directory that lp2pnode starts if you name none.`,
 				fmt.Fprintf(c.err, "warning: %s; choose again with %s\n", printable(err.Error()), useCommand)
 			}
 			c.warnOfNamedDirectory()
-			return show(c, printChains)(c.env.listChains(choice), nil)
+			return c.show(printChains)(c.env.listChains(choice), nil)
 		},
 	})
 }

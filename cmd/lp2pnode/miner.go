@@ -68,7 +68,7 @@ the table does not prove that nobody has the majority.`,
 				shares.Miners[i].Name = name
 			}
 		}
-		return show(c, func(out *printer, r minerReport) {
+		return c.show(func(out *printer, r minerReport) {
 			printMining(out, s)
 			printShares(out, r.Shares, names, hasSchedule(s))
 		})(minerReport{

@@ -102,7 +102,7 @@ func newOrganisationList(c *cli) *cobra.Command {
 			}
 		}
 		c.warnIfBehind(all)
-		return show(c, printOrganisations)(report, nil)
+		return c.show(printOrganisations)(report, nil)
 	})
 }
 
@@ -333,7 +333,7 @@ func (v *vote) result() (voteResult, string) {
 
 // showLines is showf for a text of several lines.
 func (c *cli) showLines(answer any, text string) error {
-	return show(c, func(out *printer, _ any) {
+	return c.show(func(out *printer, _ any) {
 		for line := range strings.Lines(text) {
 			out.printf("%s\n", strings.TrimSuffix(line, "\n"))
 		}

@@ -21,7 +21,7 @@ func toFile(w io.Writer) *screen.Stream { return screen.New(w, screen.Terminal{}
 
 // printTo prints a value for people.
 func printTo[T any](w io.Writer, text func(*printer, T), v T) error {
-	return show(&cli{out: newPrinter(w)}, text)(v, nil)
+	return (&cli{out: newPrinter(w)}).show(text)(v, nil)
 }
 
 func TestPeersShowsDisconnectReasons(t *testing.T) {

@@ -37,7 +37,7 @@ answers at ADDRESS, unless that is an address through a relay.`,
 		if len(peers) == 0 {
 			return err
 		}
-		return cmp.Or(show(c, printConnected)(peers, nil), err)
+		return cmp.Or(c.show(printConnected)(peers, nil), err)
 	})
 }
 

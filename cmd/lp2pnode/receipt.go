@@ -59,10 +59,10 @@ browser.`,
 			}
 		}
 		if cmd.Flags().Changed("proof") {
-			return show(c, printReceiptFile)(w.writeProof(ctx, cmd, proof, out))
+			return c.show(printReceiptFile)(w.writeProof(ctx, cmd, proof, out))
 		}
 		if out != "" {
-			return show(c, printReceiptFile)(w.writeReceipt(ctx, out))
+			return c.show(printReceiptFile)(w.writeReceipt(ctx, out))
 		}
 		r, err := w.receipt(ctx)
 		if err == nil {

@@ -142,7 +142,7 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	tx := r.newSent(result.Sent)
 	err = cmp.Or(result.Err, err)
 	if !r.json {
-		err = cmp.Or(err, show(r.cli, printSent)(tx, nil))
+		err = cmp.Or(err, r.show(printSent)(tx, nil))
 	}
 	lacksOnlyReceipt := result.Receipt == nil && (err == nil || result.State == client.SendRecorded && ctx.Err() == nil && client.MayPass(err))
 	if lacksOnlyReceipt && r.receipt == "" {
@@ -158,7 +158,7 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	if err := r.addProof(ctx, tx.Receipt, result.Receipt); err != nil {
 		return err
 	}
-	return show(r.cli, func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
+	return r.show(func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
 }
 
 // concludeWithoutReceipt is conclude for a record whose receipt is missing because of err. It advises the command receipt
@@ -193,7 +193,7 @@ func (r *recorder) showKept(ctx context.Context, result *job.Result) error {
 	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
 	fmt.Fprintf(r.err, "Your key has sent this file before, and %s is its receipt.\n", printable(r.receipt))
 	err := r.addProof(ctx, tx.Receipt, result.Receipt)
-	return show(r.cli, func(out *printer, tx *sent) {
+	return r.show(func(out *printer, tx *sent) {
 		printSent(out, tx)
 		printProof(out, tx.Receipt)
 	})(tx, err)
@@ -255,7 +255,7 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 	if revoked.n > 0 && errors.Is(err, client.ErrRevoked) {
 		err = nil
 	}
-	shown := show(r.cli, func(out *printer, list []*sent) {
+	shown := r.show(func(out *printer, list []*sent) {
 		for _, tx := range list {
 			out.row(tx.ID, tx.State)
 		}

@@ -176,7 +176,7 @@ func (r *recorder) showBatch(ctx context.Context, result *job.Result, thing, pat
 	if err := r.addProof(ctx, answer.Receipt, result.Receipt); err != nil {
 		return err
 	}
-	return show(r.cli, func(out *printer, b recordedBatch) {
+	return r.show(func(out *printer, b recordedBatch) {
 		out.row("transaction", b.ID)
 		out.row("from", senderText(result.Transaction.From, b.Organisation))
 		out.row(thing+"s", fmt.Sprintf("%d (%d new)", b.Items, b.New))

@@ -59,7 +59,7 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 	if result == nil {
 		return err
 	}
-	shown := show(r.cli, printRecorded)(report.listed, nil)
+	shown := r.show(printRecorded)(report.listed, nil)
 	report.summarize(r.planned, isInterrupt(ctx, err))
 	if jobCode(err) == job.CodeIncomplete {
 		err = cmp.Or(report.revoked.err("file"), fmt.Errorf("%w: see the lines that begin with \"left out\"", err))

@@ -90,7 +90,7 @@ func (r *recorder) showVersion(ctx context.Context, result *job.Result, dir stri
 	if err := list.Flush(); err != nil {
 		return err
 	}
-	return show(r.cli, func(out *printer, b recordedVersion) {
+	return r.show(func(out *printer, b recordedVersion) {
 		if changes.Len() > 0 {
 			out.printf("\n")
 		}

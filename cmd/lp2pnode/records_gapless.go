@@ -65,7 +65,7 @@ func (l *listing) exportGapless(ctx context.Context) error {
 		err = l.checkHeldReceipts(ctx, status.Final != nil)
 	}
 	if err == nil {
-		err = show(l.cli, func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status) })(gaplessExport{written, l.receipts}, nil)
+		err = l.show(func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status) })(gaplessExport{written, l.receipts}, nil)
 	}
 	if err != nil {
 		return asUsage(err)

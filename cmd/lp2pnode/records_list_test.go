@@ -60,7 +60,7 @@ func TestAStreamedListLooksLikeOnePrintedAtOnce(t *testing.T) {
 		}
 		page := longList(c.records)
 		page.Behind = c.behind
-		err := show(open(&want), atOnce)(found{RecordPage: page}, nil)
+		err := open(&want).show(atOnce)(found{RecordPage: page}, nil)
 		list := newRecordList(open(&got))
 		for records := range slices.Chunk(page.Records, 100) {
 			err = errors.Join(err, list.add(&client.RecordPage{Records: records}))

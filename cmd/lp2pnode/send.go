@@ -390,7 +390,7 @@ func printSent(out *printer, tx *sent) {
 
 // showSent prints a transaction, and on a terminal the next command.
 func (c *cli) showSent(tx *sent, err error) error {
-	if err = show(c, printSent)(tx, err); err == nil && !c.json && c.err.IsTerminal() {
+	if err = c.show(printSent)(tx, err); err == nil && !c.json && c.err.IsTerminal() {
 		file := "receipt.json"
 		if _, err := os.Lstat(file); err == nil {
 			file = "receipt-" + tx.ID.String()[:12] + ".json"

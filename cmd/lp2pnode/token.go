@@ -54,7 +54,7 @@ func newTokenAdd(c *cli) *cobra.Command {
 		if status.Reading != client.ReadingToken {
 			fmt.Fprintln(c.err, "warning: this node lets everybody read without a token; start it with --api-auth token")
 		}
-		return show(c, printNewReader)(newReader{*made, at.Redacted() + "/#token=" + made.Token}, nil)
+		return c.show(printNewReader)(newReader{*made, at.Redacted() + "/#token=" + made.Token}, nil)
 	})
 }
 
@@ -72,7 +72,7 @@ func newTokenList(c *cli) *cobra.Command {
 		Short:   "List the names of the reading tokens.",
 		Example: "  lp2pnode token list",
 	}), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, printTokens)(node.Tokens(ctx))
+		return c.show(printTokens)(node.Tokens(ctx))
 	})
 }
 

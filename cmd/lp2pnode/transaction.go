@@ -88,7 +88,7 @@ what has become of it.`,
 				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key or --node-key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))
 			}
 		}
-		if err := show(c, text)(report, nil); err != nil || report.State != client.StateUnknown {
+		if err := c.show(text)(report, nil); err != nil || report.State != client.StateUnknown {
 			return err
 		}
 		if status.Behind != "" {
@@ -256,7 +256,7 @@ func newPool(c *cli) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")
 	return c.withNode(onlyReads(c.withWide(cmd)), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, func(out *printer, p *client.Pool) { printPool(out, p, hasOrganisations(ctx, node)) })(node.Pool(ctx, limit, 0))
+		return c.show(func(out *printer, p *client.Pool) { printPool(out, p, hasOrganisations(ctx, node)) })(node.Pool(ctx, limit, 0))
 	})
 }
 

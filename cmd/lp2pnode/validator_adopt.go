@@ -60,10 +60,10 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 			return usagef("pass only one of --check, --quorum and --withdraw")
 		}
 		status, err := node.Status(ctx)
-		report := show(c, printAdoption)
+		report := c.show(printAdoption)
 		hasEnded := err == nil && status.Ended != nil
 		if hasEnded {
-			report = show(c, func(out *printer, a *client.Adoption) {
+			report = c.show(func(out *printer, a *client.Adoption) {
 				out.printf("The ledger has ended with block %d under rules %d, so it cannot adopt other rules.\n", status.Ended.Height, a.Rules)
 			})
 		}

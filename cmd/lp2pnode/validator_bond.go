@@ -38,6 +38,6 @@ func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.T
 		} else if units == 0 {
 			return usagef("AMOUNT: want at least 1 coin")
 		}
-		return show(c, printSent)(s.sendOrder(ctx, order(units)))
+		return c.show(printSent)(s.sendOrder(ctx, order(units)))
 	})
 }

@@ -73,7 +73,7 @@ machine with --reopen and --out. Name each validator whose key is safe with --va
 			return usagef("%s is not a recovery: %w; lp2pnode validator recover --out makes one", args[0], err)
 		}
 		if check {
-			return show(c, func(out *printer, _ *chain.Recovery) { printRecovery(out, f) })(&f.Recovery, nil)
+			return c.show(func(out *printer, _ *chain.Recovery) { printRecovery(out, f) })(&f.Recovery, nil)
 		}
 		return adoptRecovery(ctx, c, args[0], f)
 	}, "data-dir", "genesis")

@@ -74,7 +74,7 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	if err == nil {
 		found.Basis += adviseOnSilence(&found.Verdict, o)
 	}
-	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
+	if err := v.show(printExportVerdict)(found, err); err != nil {
 		return asUsage(err)
 	}
 	return resultError(found.Result)

@@ -100,7 +100,7 @@ func (v *verifier) showVerdict(found *record.BatchVerdict) error {
 		out.evidence = newEvidence(found.Receipt)
 	}
 	if found.Format == "" && found.DamagedLine == 0 {
-		return show(v.cli, printVerdict)(out, nil)
+		return v.show(printVerdict)(out, nil)
 	}
 	var provedLines *uint64
 	if found.Code == record.CodeLogGrown || found.ProvedLines > 0 {

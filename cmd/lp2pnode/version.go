@@ -89,7 +89,7 @@ func newVersion(c *cli) *cobra.Command {
 		Use:     "version",
 		Short:   "Show the version of this program, and how it was built.",
 		Example: "  lp2pnode version",
-		RunE:    func(*cobra.Command, []string) error { return show(c, printBuild)(thisBuild(), nil) },
+		RunE:    func(*cobra.Command, []string) error { return c.show(printBuild)(thisBuild(), nil) },
 	})
 }
 

@@ -315,7 +315,7 @@ func newWriterList(c *cli) *cobra.Command {
 			}
 		}
 		c.warnIfBehind(all)
-		return show(c, k.printWriters)(list, nil)
+		return c.show(k.printWriters)(list, nil)
 	})
 }
 

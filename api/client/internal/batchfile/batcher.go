@@ -74,7 +74,7 @@ func (b *Batcher) run(ctx context.Context) (err error) {
 	if b.rules != nil {
 		connected <- b.rules
 	} else {
-		connected = retry(ctx, b, func() (*chain.Rules, error) { return b.connect(ctx) })
+		connected = b.retry(ctx, func() (*chain.Rules, error) { return b.connect(ctx) })
 	}
 	for b.rules = nil; err == nil; {
 		if err := b.advance(ctx); err != nil || b.input == nil && b.rules != nil && len(b.flights) == 0 && b.preparing == nil {
@@ -148,7 +148,7 @@ func (b *Batcher) advance(ctx context.Context) error {
 		return err
 	}
 	if prepare := b.Prepare; prepare != nil {
-		b.preparing = retry(ctx, b, func() (bool, error) {
+		b.preparing = b.retry(ctx, func() (bool, error) {
 			err := b.signer.do(ctx, func() error {
 				if err := b.RenewSeries(ctx); err != nil {
 					return err
@@ -163,7 +163,7 @@ func (b *Batcher) advance(ctx context.Context) error {
 		return nil
 	}
 	for _, batch := range unsent {
-		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.record(ctx, batch.String()) }))
+		b.flights = append(b.flights, b.retry(ctx, func() (*chain.Receipt, error) { return b.record(ctx, batch.String()) }))
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (b *Batcher) land(r *chain.Receipt) error {
 }
 
 // retry calls try in a goroutine until it succeeds, and reports each failure to the batcher.
-func retry[T any](ctx context.Context, b *Batcher, try func() (T, error)) chan T {
+func (b *Batcher) retry[T any](ctx context.Context, try func() (T, error)) chan T {
 	result := make(chan T, 1)
 	b.running.Go(func() {
 		for ctx.Err() == nil {
