@@ -125,7 +125,7 @@ func TestForeignHostsAndOriginsAreRefused(t *testing.T) {
 		{"a form of a page of the same site", here, "127.0.0.1:9471", "", "same-site", reads},
 		{"a typed address", here, "127.0.0.1:9471", "", "none", all},
 	} {
-		for _, method := range strings.Fields(all) {
+		for method := range strings.FieldsSeq(all) {
 			t.Run(row.name+" "+method, func(t *testing.T) {
 				w := fromPage(t, s, row.bound, method, row.host, map[string]string{"Origin": row.origin, "Sec-Fetch-Site": row.site})
 				if allowed := strings.Contains(row.allowed, method); allowed != (w.Code != http.StatusForbidden) {

@@ -106,7 +106,9 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	}
 	check := client.ReceiptCheck{
 		Transaction: v.Receipt.Transaction.ID(),
-		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
+		Height:      r.Header.Height,
+		Index:       r.TxIndex,
+		Block:       r.Header.Hash,
 		Tip:         r.Tip.Cursor(),
 		Proved:      v.Result == record.Valid,
 		Detail:      v.String(),

@@ -42,7 +42,7 @@ func (h *handlers) lookup(ctx context.Context, in *lookupInput) (*output[lookupR
 			"query.q: want at least %d characters of a hash or an address, as in 000e18, 000e18…0b969a or …Yt5XRWTd; got %.80q",
 			abbrev.MinLength, in.Text)
 	}
-	result := lookupResult{Result: abbrev.Result{Matches: []abbrev.Match{}, Complete: true}}
+	result := lookupResult{Matches: []abbrev.Match{}, Complete: true}
 	for _, p := range patterns {
 		if err := ctx.Err(); err != nil {
 			return nil, err

@@ -153,9 +153,9 @@ func TestOrganisationsAndTheirKeysAreListed(t *testing.T) {
 		keys = append(keys, w)
 	}
 	want := []client.WriterEntry{
-		{Address: all.Organisations[0].Administrator, Writer: chain.Writer{Organisation: "north", State: chain.WriterAdministrator}},
-		{Address: writer, Writer: chain.Writer{Organisation: "north", State: chain.WriterStolen, Added: 1, Revoked: 2, StolenSince: 1}},
-		{Address: proposed.Key, Writer: chain.Writer{Organisation: "north", State: chain.WriterProposed, Added: 2}},
+		{Address: all.Organisations[0].Administrator, Organisation: "north", State: chain.WriterAdministrator},
+		{Address: writer, Organisation: "north", State: chain.WriterStolen, Added: 1, Revoked: 2, StolenSince: 1},
+		{Address: proposed.Key, Organisation: "north", State: chain.WriterProposed, Added: 2},
 	}
 	for page := (client.WriterPage{}); len(paged) == 0 || page.Next != ""; paged = append(paged, page.Writers...) {
 		_, body := call(t, "GET", url+"/v1/organisations/north/writers?limit=1&after="+page.Next)

@@ -98,7 +98,7 @@ func TestPeersHaveAStateAndAReason(t *testing.T) {
 		{"without status", p2p.Peer{Connected: connected}, client.PeerHandshaking, connected},
 		{"with status", p2p.Peer{Connected: connected, Kind: p2p.KindNode}, client.PeerConnected, connected},
 		{"disconnected", p2p.Peer{Connected: connected, Kind: p2p.KindNode, DisconnectedAt: disconnected, Reason: reputation.ReasonClosed}, client.PeerDisconnected, disconnected},
-		{"banned", p2p.Peer{Connected: connected, DisconnectedAt: disconnected, Record: reputation.Record{BannedUntil: disconnected}, Reason: reputation.ReasonBanned, Detail: "bad block: …"}, client.PeerBanned, disconnected},
+		{"banned", p2p.Peer{Connected: connected, DisconnectedAt: disconnected, BannedUntil: disconnected, Reason: reputation.ReasonBanned, Detail: "bad block: …"}, client.PeerBanned, disconnected},
 		{"of another chain", p2p.Peer{Connected: connected, DisconnectedAt: disconnected, Reason: reputation.ReasonOtherGenesis, Detail: "its genesis is …"}, client.PeerRefused, disconnected},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestPeersHaveAStateAndAReason(t *testing.T) {
 	}
 	event := reputation.PeerEvent{Event: reputation.EventPaused, Reason: reputation.ReasonStalled, Detail: "silent", At: disconnected, Times: 2}
 	want := client.PeerEvent{Event: "paused", Reason: "stalled", Detail: "silent", At: disconnected, Times: 2}
-	if got := peerInfo(p2p.Peer{Record: reputation.Record{Events: []reputation.PeerEvent{event}}}).Events; len(got) != 1 || got[0] != want {
+	if got := peerInfo(p2p.Peer{Events: []reputation.PeerEvent{event}}).Events; len(got) != 1 || got[0] != want {
 		t.Errorf("want the event %+v, got %+v", want, got)
 	}
 	if got := peerInfo(p2p.Peer{Latency: 1500 * time.Microsecond}); got.Latency != 1.5 {

@@ -129,7 +129,7 @@ func TestTransactionHasOneState(t *testing.T) {
 	b := n.mine(t, rich)
 	n.mine(t, rich)
 	s = stateOf(t, c, better)
-	if want := (client.TxIncluded{Location: client.Location{Height: 2, Block: b.Hash}, Confirmations: 2}); s.State != client.StateIncluded || *s.Included != want {
+	if want := (client.TxIncluded{Height: 2, Block: b.Hash, Confirmations: 2}); s.State != client.StateIncluded || *s.Included != want {
 		t.Errorf("want %+v, got %+v", want, s)
 	}
 	if account, err := c.Account(t.Context(), testAddress); err != nil || account.Balance != 7 || account.NextNonce != 0 {

@@ -75,7 +75,7 @@ func (c *Connector) setEntries(entries []Entry, now time.Time) {
 			states = append(states, c.entries[i])
 			continue
 		}
-		s := &entryState{Entry: e, self: e.ID == c.host.ID(), attempts: attempts{due: now}}
+		s := &entryState{Entry: e, self: e.ID == c.host.ID(), due: now}
 		if e.ID != "" && !s.self {
 			s.peers = []peer.ID{e.ID}
 		}

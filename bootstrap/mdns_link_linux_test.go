@@ -87,7 +87,7 @@ func TestMDNSWithdrawsOnlyTheNameOfTheInterfaceThatChanges(t *testing.T) {
 	ip(t, "link", "set", "lp0", "up")
 	hear(changing, func(a announcement) bool { return a.leaving && a.instance == second.instance })
 
-	marker := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 1}}
+	marker := &dns.Msg{Id: 1}
 	if err := steady.send(marker); err != nil {
 		t.Fatal(err)
 	}

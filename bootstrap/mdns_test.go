@@ -104,7 +104,7 @@ const someService = service("_lp2p-00000001._udp")
 
 // announce returns a response with one TXT record for each address, as js-libp2p sends it.
 func announce(addrs ...string) *dns.Msg {
-	msg := &dns.Msg{MsgHdr: dns.MsgHdr{Response: true}}
+	msg := &dns.Msg{Response: true}
 	for _, addr := range addrs {
 		header := dns.RR_Header{Name: "other." + someService.domain(), Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: 120}
 		msg.Answer = append(msg.Answer, &dns.TXT{Hdr: header, Txt: []string{txtPrefix + addr + "/p2p/" + someID}})
@@ -114,7 +114,7 @@ func announce(addrs ...string) *dns.Msg {
 
 func someLink() lanInterface {
 	prefixes := []netip.Prefix{netip.MustParsePrefix("192.168.1.5/24"), netip.MustParsePrefix("fd00::5/64"), netip.MustParsePrefix("fe80::5/64")}
-	return lanInterface{Interface: net.Interface{Index: 2, Name: "eth0"}, prefixes: prefixes}
+	return lanInterface{Index: 2, Name: "eth0", prefixes: prefixes}
 }
 
 func TestPacketsCountOnlyFromTheLocalLink(t *testing.T) {

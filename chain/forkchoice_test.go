@@ -70,7 +70,7 @@ func TestWorkHasOneText(t *testing.T) {
 
 func TestCursorAfterARevertedBlockIsThatOfItsParent(t *testing.T) {
 	parent := chain.Cursor{Height: 6, Hash: chain.Hash{6}}
-	b := &chain.Block{Header: chain.Header{Height: 7, Hash: chain.Hash{7}, PrevHash: parent.Hash}}
+	b := &chain.Block{Height: 7, Hash: chain.Hash{7}, PrevHash: parent.Hash}
 	for step, want := range map[chain.Step]chain.Cursor{{Block: b}: b.Cursor(), {Block: b, Revert: true}: parent} {
 		if got := step.Cursor(); got != want {
 			t.Errorf("revert %t: want %v, got %v", step.Revert, want, got)

@@ -455,8 +455,7 @@ func (c *cluster) exec(line ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir, cmd.Env = "..", c.env
 	out, err := cmd.Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return string(out), fmt.Errorf("%s: %w: %s", strings.Join(line, " "), err, exit.Stderr)
 	}
 	return string(out), err

@@ -246,15 +246,15 @@ func scrapeWith(t *testing.T, targets []string) string {
 		t.Fatal(err)
 	}
 	shipped := string(raw)
-	where := strings.Index(shipped, "    static_configs:")
-	if where < 0 {
+	head, _, ok := strings.Cut(shipped, "    static_configs:")
+	if !ok {
 		t.Fatal("prometheus.yml has no static_configs")
 	}
 	rules, err := filepath.Abs(rulesFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := shipped[:where] + `    static_configs: [{targets: ["` + strings.Join(targets, `", "`) + "\"]}]\n"
+	config := head + `    static_configs: [{targets: ["` + strings.Join(targets, `", "`) + "\"]}]\n"
 	config = strings.NewReplacer("15s", "1s", "[rules.yml]", "["+rules+"]").Replace(config)
 	dir, addr := t.TempDir(), testenv.FreeAddress()
 	path := filepath.Join(dir, "prometheus.yml")

@@ -159,7 +159,7 @@ func New(ledger Ledger, submit func(context.Context, *chain.Block) error, cfg Co
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	state := State{Pause: Pause{Reason: "not started"}, Since: cfg.Now()}
+	state := State{Reason: "not started", Since: cfg.Now()}
 	return &Miner{ledger: ledger, submit: submit, cfg: cfg, state: state, changed: make(chan struct{})}, nil
 }
 

@@ -14,7 +14,7 @@ type withValidators struct {
 }
 
 func (l withValidators) Final() chain.Final {
-	return chain.Final{ProofStart: chain.ProofStart{Validators: l.validators}}
+	return chain.Final{Validators: l.validators}
 }
 
 func TestAuthorSendsItsBlockToValidatorsOutsideItsMesh(t *testing.T) {

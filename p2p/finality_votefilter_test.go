@@ -41,7 +41,7 @@ type changingValidators struct {
 
 func (l changingValidators) Final() chain.Final {
 	validators, _ := l.validators.Load().(chain.Validators)
-	return chain.Final{ProofStart: chain.ProofStart{Validators: validators}}
+	return chain.Final{Validators: validators}
 }
 
 // voters are nodes that are all connected to each other. The validators come first.
@@ -358,7 +358,7 @@ func TestRequestedVoteIsNotWithheld(t *testing.T) {
 		if !must(rule.Apply(rpc, nil)) || len(rpc.Publish) != 1 || rpc.Publish[0] != block || rpc.Control != nil {
 			t.Errorf("want only the block, got %v", rpc)
 		}
-		v.nodes[0].gossip.inspect(asker, &pubsub.RPC{RPC: pb.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: ids}}}}})
+		v.nodes[0].gossip.inspect(asker, &pubsub.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: ids}}}})
 		if must(rule.Apply(&pb.RPC{Publish: []*pb.Message{vote}}, nil)) {
 			t.Error("the answer to an IWANT is withheld")
 		}

@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"fmt"
-	"net"
 	"testing"
 
 	ma "github.com/multiformats/go-multiaddr"
@@ -14,10 +13,10 @@ func TestManyContainerNetworksAreNotAdvertised(t *testing.T) {
 	at := func(format string, args ...any) []ma.Multiaddr {
 		return []ma.Multiaddr{ma.StringCast(fmt.Sprintf(format, args...))}
 	}
-	interfaces := []netif.Interface{{Interface: net.Interface{Name: "eth0"}, Addrs: at("/ip4/192.168.1.5")}}
+	interfaces := []netif.Interface{{Name: "eth0", Addrs: at("/ip4/192.168.1.5")}}
 	var own []ma.Multiaddr // libp2p has not noticed eth0 yet
 	for i := range 40 {
-		interfaces = append(interfaces, netif.Interface{Interface: net.Interface{Name: fmt.Sprintf("br-%012x", i)}, Addrs: at("/ip4/10.%d.0.1", i)})
+		interfaces = append(interfaces, netif.Interface{Name: fmt.Sprintf("br-%012x", i), Addrs: at("/ip4/10.%d.0.1", i)})
 		own = append(own, at("/ip4/10.%d.0.1/tcp/1", i)...)
 	}
 	if got := fmt.Sprint(advertised(own, at("/ip4/0.0.0.0/tcp/1"), interfaces)); got != "[/ip4/192.168.1.5/tcp/1]" {

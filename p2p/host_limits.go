@@ -150,10 +150,10 @@ func limitProgram(limits *rcmgr.ScalingLimitConfig, peers int) {
 func addressLimits(overflow int) []rcmgr.Option {
 	rates := &rate.Limiter{ // libp2p's defaults, which it does not export
 		SubnetRateLimiter: rate.SubnetLimiter{
-			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: 0.2, Burst: 16}}},
+			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, RPS: 0.2, Burst: 16}},
 			IPv6SubnetLimits: []rate.SubnetLimit{
-				{PrefixLength: 56, Limit: rate.Limit{RPS: 0.2, Burst: 16}},
-				{PrefixLength: 48, Limit: rate.Limit{RPS: 0.5, Burst: 80}},
+				{PrefixLength: 56, RPS: 0.2, Burst: 16},
+				{PrefixLength: 48, RPS: 0.5, Burst: 80},
 			},
 			GracePeriod: time.Minute,
 		},
@@ -166,6 +166,6 @@ func addressLimits(overflow int) []rcmgr.Option {
 	}
 	shared := netip.MustParsePrefix(overflowIP + "/32")
 	counts = append(counts, rcmgr.NetworkPrefixLimit{Network: shared, ConnCount: overflow})
-	rates.NetworkPrefixLimits = append(rates.NetworkPrefixLimits, rate.PrefixLimit{Prefix: shared, Limit: rate.Limit{RPS: 2, Burst: 2 * overflow}})
+	rates.NetworkPrefixLimits = append(rates.NetworkPrefixLimits, rate.PrefixLimit{Prefix: shared, RPS: 2, Burst: 2 * overflow})
 	return []rcmgr.Option{rcmgr.WithNetworkPrefixLimit(counts, counts), rcmgr.WithConnRateLimiters(rates)}
 }

@@ -47,7 +47,7 @@ func (relayedConn) RemoteMultiaddr() ma.Multiaddr {
 }
 
 func (c relayedConn) Stat() network.ConnStats {
-	return network.ConnStats{Stats: network.Stats{Opened: time.Now().Add(-c.age)}}
+	return network.ConnStats{Opened: time.Now().Add(-c.age)}
 }
 
 func TestUDPProbesEndWithTheLastHolePunch(t *testing.T) {

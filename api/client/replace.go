@@ -58,7 +58,7 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 		if txs[i], err = s.signReplacement(rules, t); err != nil {
 			return nil, err
 		}
-		items[i] = &item{Sent: Sent{State: SendPending, Transaction: txs[i]}, want: t, normal: t.Data, pinned: true}
+		items[i] = &item{State: SendPending, Transaction: txs[i], want: t, normal: t.Data, pinned: true}
 	}
 	for i, err := range s.client.submitEach(ctx, txs) {
 		if refusal(err) != nil || undelivered(err) && !MayPass(err) {

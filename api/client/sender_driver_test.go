@@ -26,7 +26,7 @@ func TestOnlyACallOfAServerEndsBeforeTheMarkIsSaved(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			tx := chain.NewTransaction(chain.Transaction{Data: "x"})
 			j := &job{done: make(chan error, 1)}
-			j.items = []*item{{Sent: Sent{State: SendPending, Transaction: tx}, job: j, hook: c.hook}}
+			j.items = []*item{{State: SendPending, Transaction: tx, job: j, hook: c.hook}}
 			dir := t.TempDir()
 			isSaved := func() bool {
 				_, err := os.Stat(filepath.Join(dir, "settled.json"))
@@ -73,7 +73,7 @@ func TestOnlyAfterARecoveryDoesAJournalShowAGap(t *testing.T) {
 		d.box = outbox.New("", nil)
 		d.account = new(Account)
 		d.account.NextNonce = 2
-		d.items = []*item{{Sent: Sent{State: SendPending, Transaction: chain.NewTransaction(chain.Transaction{Nonce: 5})}, hook: c.hook}}
+		d.items = []*item{{State: SendPending, Transaction: chain.NewTransaction(chain.Transaction{Nonce: 5}), hook: c.hook}}
 		if got := d.missingNonces(); got != c.want {
 			t.Errorf("%s: want %d missing nonces, got %d", name, c.want, got)
 		}

@@ -56,7 +56,7 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	}
 	items := make([]*item, len(txs))
 	for i, tx := range txs {
-		it := &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, normal: tx.Data, resumed: true}
+		it := &item{State: SendUnknown, Transaction: tx, want: *tx, normal: tx.Data, resumed: true}
 		// Like Replace, the call is done if the original of a replacement wins.
 		it.pinned = stored.hasReplacement(tx) && stored.timesSent(tx) == 1
 		it.isAmbiguous = tx.To != "" && stored.timesSent(tx) > 1

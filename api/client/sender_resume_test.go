@@ -49,7 +49,7 @@ func TestEachForwardedPaymentGetsOneWarning(t *testing.T) {
 		tx.Nonce = uint64(nonce)
 		txs = append(txs, chain.NewTransaction(tx))
 	}
-	asked := &item{Sent: Sent{State: SendUnknown, Transaction: txs[3]}}
+	asked := &item{State: SendUnknown, Transaction: txs[3]}
 	d, warnings := &driver{Sender: &Sender{client: New("http://127.0.0.1:1")}, items: []*item{asked}}, 0
 	d.client.OnWarning(func(Diagnosis) { warnings++ })
 	d.warnOfForwardedPayments(t.Context(), txs)
@@ -63,7 +63,7 @@ func TestOnlyATransactionToTheSystemAccountKeepsItsFee(t *testing.T) {
 	d := &driver{account: &Account{}, status: &Status{}}
 	for to, want := range map[chain.Address]bool{"": true, "shop": true, chain.SystemAddress: false} {
 		tx := chain.Transaction{To: to}
-		it := &item{Sent: Sent{State: SendUnknown, Transaction: &tx}, want: tx, resumed: true}
+		it := &item{State: SendUnknown, Transaction: &tx, want: tx, resumed: true}
 		if got := d.mayRaiseFee(it); got != want {
 			t.Errorf("to %q: got %v", to, got)
 		}

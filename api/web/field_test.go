@@ -74,7 +74,7 @@ func (b *tab) saveInto() func(name string) string {
 // checkAsCommand fails unless lp2pnode verify, with only the genesis file, calls a path VALID and from north.
 func (n *liveNode) checkAsCommand(receipt, path string) {
 	n.t.Helper()
-	v, err := job.Verify(n.t.Context(), receipt, job.VerifyOptions{Path: path, Options: verdict.Options{Genesis: n.Rules(), Organisation: "north"}})
+	v, err := job.Verify(n.t.Context(), receipt, job.VerifyOptions{Path: path, Genesis: n.Rules(), Organisation: "north"})
 	if err != nil || v.Result != verdict.Valid || v.Code != verdict.CodeValid {
 		n.t.Errorf("%s: want VALID, got %+v, %v", path, v, err)
 	}
@@ -222,7 +222,7 @@ func TestAlteredDocumentIsNeverGreenInTheOneField(t *testing.T) {
 		var names []string
 		for drop := range strings.SplitSeq(c.drops, ",") {
 			var paths []string
-			for _, name := range strings.Fields(drop) {
+			for name := range strings.FieldsSeq(drop) {
 				paths, names = append(paths, filepath.Join(dir, name)), append(names, filepath.Base(name))
 			}
 			b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfile"), paths))
@@ -298,7 +298,7 @@ func TestFolderIsRecordedWithoutWhatItsPatternsLeaveOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	v, err := job.Verify(t.Context(), saved("papers.receipt.jsonl"), job.VerifyOptions{
-		Path: folder, Client: client.New(n.url), Options: verdict.Options{Subject: "nightly"},
+		Path: folder, Client: client.New(n.url), Subject: "nightly",
 	})
 	if err != nil || v.Result != verdict.Valid || v.Items != 2 {
 		t.Errorf("want a.txt and .lp2pignore VALID under their subject, got %+v, %v", v, err)

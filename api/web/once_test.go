@@ -31,7 +31,7 @@ func TestTwoTabsRecordEachFileOnce(t *testing.T) {
 	dir := writeFolder(t, files)
 	for i, names := range []string{"a b c d", "e d c b"} {
 		var paths []string
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			paths = append(paths, filepath.Join(dir, name))
 		}
 		tabs[i].openAsClerk(n.url + "/")

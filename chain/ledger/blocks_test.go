@@ -199,7 +199,7 @@ func TestHeaviestBranchWinsAtAnyDepth(t *testing.T) {
 		t.Run(c.claim, func(t *testing.T) {
 			w := newWorld(t)
 			w.draw(c.tree, nil)
-			for _, name := range strings.Fields(c.received) {
+			for name := range strings.FieldsSeq(c.received) {
 				if err := w.gossip(name); err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
@@ -548,7 +548,7 @@ func TestNoTransactionIsLostUnderConcurrentUse(t *testing.T) {
 func TestReorgsAreCountedByDepth(t *testing.T) {
 	w := newWorld(t)
 	w.draw("g─a─b─c\n  └─x─y─z\n    └─p─q─r", nil)
-	for _, name := range strings.Fields("a b c x y z p q r") {
+	for name := range strings.FieldsSeq("a b c x y z p q r") {
 		if err := w.gossip(name); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -4,7 +4,7 @@ import "testing"
 
 func TestBudgetGrowsByItsRateHoweverCloseTheBlocksAre(t *testing.T) {
 	for _, interval := range []uint64{1, 400, 1500} {
-		z := zeroFeeBudget{zeroFeeLimits: zeroFeeLimits{rate: 1, most: 1000}}
+		z := zeroFeeBudget{rate: 1, most: 1000}
 		for now := interval; now <= 6000; now += interval {
 			z = z.apply(now, 0)
 		}

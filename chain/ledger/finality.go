@@ -65,7 +65,7 @@ func (f *Finality) Conflict() error {
 }
 
 func (f *Finality) loadFinal() error {
-	f.ledger.final.Store(&chain.Final{ProofStart: chain.ProofStart{Validators: f.ledger.rules.Params.Validators}})
+	f.ledger.final.Store(&chain.Final{Validators: f.ledger.rules.Params.Validators})
 	last, err := f.ledger.store.Finality().LastDecision()
 	if err == nil {
 		f.setFinal(&last)

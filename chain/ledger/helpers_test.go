@@ -165,7 +165,7 @@ func (w *world) seal(name string, parent chain.State, h chain.Header, txs []*cha
 func (w *world) draw(picture string, txs map[string][]*chain.Transaction) {
 	w.t.Helper()
 	above := map[int]string{} // column → name
-	for _, line := range strings.Split(picture, "\n") {
+	for line := range strings.SplitSeq(picture, "\n") {
 		runes := []rune(line)
 		parent := ""
 		for col := 0; col < len(runes); {

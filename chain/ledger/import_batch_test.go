@@ -231,7 +231,7 @@ func TestImportFindsTheElectionThatCertificatesHide(t *testing.T) {
 
 func TestImportNamesTheLineOfAForgedHeader(t *testing.T) {
 	original := newStaked(t)
-	for _, name := range strings.Fields("a b c d") {
+	for name := range strings.FieldsSeq("a b c d") {
 		original.produce(name)
 	}
 	forged := original.blocks["c"].Header

@@ -111,7 +111,7 @@ func TestFirstLineNamesThePatterns(t *testing.T) {
 func TestPatternsThatWereParsedAreThoseThatAreCompared(t *testing.T) {
 	v := samples().excludeVectors()[0]
 	for _, files := range []map[string]string{v.Directory, archived} { // the forger's file is gone when it is hashed
-		o := record.BatchOptions{Options: record.Options{Genesis: samples().rules}, Directory: slices.Values(entries(files))}
+		o := record.BatchOptions{Genesis: samples().rules, Directory: slices.Values(entries(files))}
 		o.IgnoreFile = must(record.ParseIgnoreFile([]byte("*")))
 		if got := must(record.VerifyBatch(strings.NewReader(v.Receipt), o)); got.Result != record.NotValid {
 			t.Errorf("got %s", got)

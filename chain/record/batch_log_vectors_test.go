@@ -159,7 +159,7 @@ func TestGrownLogIsNotValidIfTheNodeHasItsNextBatch(t *testing.T) {
 	s := samples()
 	for next, want := range map[chain.Hash]string{{}: "NOT PROVED YET log_grown", {1}: "NOT VALID log_goes_on"} {
 		v := must(record.VerifyBatch(strings.NewReader(s.torn().String()), record.BatchOptions{
-			Options: record.Options{Genesis: s.rules, Continued: next, Standing: &record.Standing{Status: record.Current}},
+			Genesis: s.rules, Continued: next, Standing: &record.Standing{Status: record.Current},
 			Content: strings.NewReader(sample(logged[:6]).String()),
 		}))
 		if fmt.Sprint(v.Result, " ", v.Code) != want || v.Continued != next || strings.Contains(v.Basis, "cannot rule out") {

@@ -15,7 +15,7 @@ import (
 func TestCompressionIsNoAccusation(t *testing.T) {
 	s := samples()
 	verify := func(log []byte) (*record.BatchVerdict, error) {
-		return record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Options: record.Options{Genesis: s.rules}, Content: bytes.NewReader(log)})
+		return record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Genesis: s.rules, Content: bytes.NewReader(log)})
 	}
 	encoder := must(zstd.NewWriter(nil))
 	defer encoder.Close()

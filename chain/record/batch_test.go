@@ -92,7 +92,7 @@ func TestEditsOfALogAreNamedAmongRepeatedLines(t *testing.T) {
 func TestWhatCannotBeReadIsNotProved(t *testing.T) {
 	s, files := samples(), entries(archived)
 	files[1] = record.Entry{Path: "2024/", Err: os.ErrPermission}
-	v := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{Options: record.Options{Genesis: s.rules}, Directory: slices.Values(files)}))
+	v := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{Genesis: s.rules, Directory: slices.Values(files)}))
 	if got := slices.Collect(v.Differences()); v.Result != record.NotProved || !slices.Equal(got, []record.Difference{{Change: record.Unreadable, Path: "2024/report.txt"}}) {
 		t.Errorf("got %v, %s", got, v)
 	}
@@ -125,7 +125,7 @@ func FuzzVerifyBatch(f *testing.F) {
 	}
 	changed := entries(batchVector{}.dir("2024/report.txt", "-").Directory)
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		v := must(record.VerifyBatch(bytes.NewReader(raw), record.BatchOptions{Options: record.Options{Genesis: s.rules}, Directory: slices.Values(changed)}))
+		v := must(record.VerifyBatch(bytes.NewReader(raw), record.BatchOptions{Genesis: s.rules, Directory: slices.Values(changed)}))
 		if v.Result == record.Valid && v.Erased == 0 || strings.ContainsAny(v.String(), "\n\x1b") {
 			t.Errorf("%q: %s", raw, v)
 		}

@@ -47,7 +47,7 @@ type content struct {
 }
 
 func verdictOn(name, file string, want map[string]string) batchVector {
-	return batchVector{codedVector: codedVector{vector: vector{Name: name, Receipt: file, Want: want}}}
+	return batchVector{Name: name, Receipt: file, Want: want}
 }
 
 func damaged(name string, line uint64, file string) batchVector {

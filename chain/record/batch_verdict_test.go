@@ -85,7 +85,7 @@ func TestOtherFilesShowWhichItemIsMeant(t *testing.T) {
 		disk := map[string]string{"/shop/README": "outer", "/shop/docs/README": "docs", "/shop/shop/README": "inner"}
 		maps.Copy(disk, row.edits)
 		got := must(record.VerifyBatch(strings.NewReader(shop), record.BatchOptions{
-			Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(disk[row.path]), ContentPath: row.path,
+			Genesis: s.rules, Content: strings.NewReader(disk[row.path]), ContentPath: row.path,
 			Neighbour: func(path string) (record.File, error) { return record.HashFile(path, strings.NewReader(disk[path])) },
 		}))
 		if string(got.Result)+" "+string(got.Code) != row.want {
@@ -96,7 +96,7 @@ func TestOtherFilesShowWhichItemIsMeant(t *testing.T) {
 
 func TestUnreadableFileThatIsNotOnRecordIsNotNew(t *testing.T) {
 	s, files := samples(), slices.Insert(entries(archived), 0, record.Entry{Path: "0\xe9.txt", Err: os.ErrPermission})
-	got := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{Options: record.Options{Genesis: s.rules}, Directory: slices.Values(files)}))
+	got := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{Genesis: s.rules, Directory: slices.Values(files)}))
 	if got.Result != record.NotProved || got.Code != record.CodeUnreadable {
 		t.Errorf("got %s (%s)", got, got.Code)
 	}

@@ -83,7 +83,7 @@ func TestEditedVerdictKeepsItsWords(t *testing.T) {
 	s := samples()
 	for current, want := range map[bool]string{false: "VALID: withdrawn: an archive", true: "NOT VALID: withdrawn: an archive"} {
 		got := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{
-			Options: record.Options{Genesis: s.rules, Current: current, Standing: &record.Standing{Status: record.Withdrawn, Successor: &record.Successor{}}},
+			Genesis: s.rules, Current: current, Standing: &record.Standing{Status: record.Withdrawn, Successor: &record.Successor{}},
 			VerifyReceipt: func(receipt []byte, o record.Options) (record.Verdict, error) {
 				v := record.Verify(receipt, o)
 				v.Basis += " Our gateway has checked it."
@@ -132,7 +132,7 @@ func TestGrownLogDoesNotAskForTheNodeThatHasFailed(t *testing.T) {
 func TestEachDemandThatCannotBeCheckedIsNamed(t *testing.T) {
 	s := samples()
 	got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{
-		Options: record.Options{Genesis: s.rules, FileName: "app.log", Text: "start"},
+		Genesis: s.rules, FileName: "app.log", Text: "start",
 	}))
 	if !strings.Contains(got.Summary, `"app.log"`) || !strings.Contains(got.Summary, "no single text") {
 		t.Errorf("got %s", got)
@@ -154,9 +154,9 @@ func TestFailedSearchForALongerLineIsNamed(t *testing.T) {
 
 func TestSecondReservationIsJoinedWithAnd(t *testing.T) {
 	s := samples()
-	got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Options: record.Options{
+	got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{
 		Genesis: s.rules, Standing: &record.Standing{Status: record.Stolen, Successor: &record.Successor{Withdrawal: true}},
-	}}))
+	}))
 	if !strings.Contains(got.Summary, ", but its key was reported stolen for that time, and its issuer has withdrawn it") {
 		t.Errorf("got %s", got)
 	}

@@ -34,7 +34,7 @@ func (r *report) findHint() {
 	if r.Node == nil || r.Node.Predecessor == nil || r.signed {
 		return
 	}
-	there := &report{Options: Options{Genesis: r.Node.Predecessor, Recoveries: r.Recoveries}, receipt: r.receipt}
+	there := &report{Genesis: r.Node.Predecessor, Recoveries: r.Recoveries, receipt: r.receipt}
 	there.checkReceipt()
 	if there.isProved() || there.untrusted != nil {
 		r.hint = r.Node

@@ -73,7 +73,7 @@ func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
 		return record.Options{File: new(must(record.HashFile(name, strings.NewReader(report))))}
 	}
 	log := must(record.VerifyBatch(strings.NewReader(s.log.splice(3, 3, erased(s.lines[1])).splice(9, 9, erased(s.lines[5])).String()),
-		record.BatchOptions{Options: record.Options{Genesis: s.rules, Accept: []record.Code{record.CodeErased}}, Content: strings.NewReader(sample(logged).String()), ContentName: "app.log"}))
+		record.BatchOptions{Genesis: s.rules, Accept: []record.Code{record.CodeErased}, Content: strings.NewReader(sample(logged).String()), ContentName: "app.log"}))
 	const by = " was on record by 15 Jan 2026 12:00:17 UTC"
 	for _, row := range []struct {
 		got  record.Verdict

@@ -94,8 +94,7 @@ func isHeld(err error) bool {
 	if errors.As(err, new(*fs.PathError)) || safefile.IsUnsupported(err) {
 		return false // the lock file cannot be opened or locked
 	}
-	var number syscall.Errno
-	if errors.As(err, &number) {
+	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		if runtime.GOOS == "windows" { // where opening the file locks it
 			return safefile.InUse(err) || number == syscall.EAGAIN // A file system in memory returns the latter.
 		}

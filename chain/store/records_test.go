@@ -264,7 +264,7 @@ func TestOtherKeysCannotBuryOrSlowARecord(t *testing.T) {
 	}
 	second := u.add(t, c.address(0), version).Transactions[0].ID()
 
-	search, page := recordSearch{view: view{u.store.db, c.rules}, RecordQuery: RecordQuery{Subject: "a", From: c.address(0), Limit: 5}}, RecordPage{}
+	search, page := recordSearch{view: view{u.store.db, c.rules}, Subject: "a", From: c.address(0), Limit: 5}, RecordPage{}
 	if err := search.fill(&page); err != nil || len(page.Records) != 2 || search.read > 2000 {
 		t.Fatalf("the issuer's history has %d records and read %d bytes, %v", len(page.Records), search.read, err)
 	}

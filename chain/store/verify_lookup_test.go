@@ -69,7 +69,7 @@ func TestRowsOfEveryPossibleKindAreLookedUp(t *testing.T) {
 		db := openTables(t, vfs.NewMem(), filter, tables...)
 		for _, hidden := range newer {
 			filter.denied = hidden.key
-			r := replay{view: view{db: db}, secret: "secret", counted: rowCounts{}, nextBucket: bucketOf(hidden.key), rowBudget: 1}
+			r := replay{db: db, secret: "secret", counted: rowCounts{}, nextBucket: bucketOf(hidden.key), rowBudget: 1}
 			wantWrongRow(t, r.countRows(t.Context()), hidden.key, problem)
 		}
 		succeed(t, db.Close())

@@ -125,7 +125,7 @@ func (k *keyring) lookUpAddress(ctx context.Context, node *client.Client, text s
 	if !abbrev.Expandable(abbrev.Account, text) {
 		return k.address(text)
 	}
-	result, where := nodeMatches{Result: abbrev.Result{Complete: true}}, "among your keys"
+	result, where := nodeMatches{Complete: true}, "among your keys"
 	if node != nil {
 		where += " or at " + node.Redacted()
 		result, err = searchNode(ctx, node, text, abbrev.Account)

@@ -55,7 +55,7 @@ func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
 }
 
 func checkHistoryFitsAScreen(t *testing.T, text string) {
-	h := accountHistory{Account: &client.Account{Address: someAddress}, History: payments.History{HasMore: true, Unsearched: 7}}
+	h := accountHistory{Account: &client.Account{Address: someAddress}, HasMore: true, Unsearched: 7}
 	for range defaultHistoryRows {
 		h.Entries = append(h.Entries, payments.Entry{
 			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true, Data: text,

@@ -40,7 +40,7 @@ lp2pnode validator withdraw takes them back.`,
 		if err := checkNewName(all, line.WriterRequest); err != nil {
 			return err
 		}
-		a := &approval{vote: vote{sender: s, ballot: line.Ballot(), all: all}, line: line, asValidator: *asValidator}
+		a := &approval{sender: s, ballot: line.Ballot(), all: all, line: line, asValidator: *asValidator}
 		return a.run(ctx)
 	}))
 	cmd.Flags().Lookup("wait").Hidden = true // it always waits

@@ -80,7 +80,7 @@ func TestWrongSettingsOfADirectoryStopOnlyTheirReaders(t *testing.T) {
 func TestDoctorNotesTheSettingsOfAnotherUserWithoutReadingThem(t *testing.T) {
 	dir, _ := directoryWith(t, "api = '127.0.0.1:1'\n")
 	s := newSettings(nil)
-	s.location = location{purpose: toDiagnose, isDecided: true, Decision: locate.Decision{Dir: dir, Origin: locate.FromNode, Node: &locate.Node{}}}
+	s.location = location{purpose: toDiagnose, isDecided: true, Dir: dir, Origin: locate.FromNode, Node: &locate.Node{}}
 	for _, isNamed := range []bool{false, true} {
 		s.location.facts.NamesDir = isNamed
 		o, err := s.options()

@@ -228,7 +228,7 @@ func (e *expulsion) voteOnOwner(ctx context.Context) error {
 // hasToVoteOnValidator reports whether the plan removes a validator, and this node's vote on that is still missing.
 func (e *expulsion) hasToVoteOnValidator() bool {
 	v := e.group.Validators
-	vote := client.Proposal{Voter: e.self, Ballot: chain.Ballot{Validator: e.plan.Validator}}
+	vote := client.Proposal{Voter: e.self, Validator: e.plan.Validator}
 	return e.group.IsValidator(e.self) && ballot.IsValidator(v.AtTip(), vote.Validator) && !slices.Contains(v.Proposals, vote)
 }
 

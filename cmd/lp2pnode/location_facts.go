@@ -45,10 +45,12 @@ type target struct {
 
 // gatherFacts returns the facts that the decision for a purpose needs. to may be nil.
 func (o *options) gatherFacts(ctx context.Context, p locate.Purpose, to *target) machineFacts {
-	f := machineFacts{clients: map[string]*client.Client{}}
-	f.NamesDir = o.given("data-dir")
-	f.NamesAPI = o.given("api")
-	f.Ephemeral = o.ephemeral
+	f := machineFacts{
+		clients:   map[string]*client.Client{},
+		NamesDir:  o.given("data-dir"),
+		NamesAPI:  o.given("api"),
+		Ephemeral: o.ephemeral,
+	}
 	if o.given("genesis") {
 		f.Genesis = genesisHash(o.node.Params)
 	}
@@ -203,10 +205,10 @@ func (f *machineFacts) askAddress(ctx context.Context, api *client.Client) {
 	if err != nil {
 		return
 	}
-	n := &locate.Node{Chain: localChain{
+	n := &locate.Node{
 		Dir: status.DataDir, Exists: true, ID: status.ChainID, Genesis: status.Genesis,
 		IsTrial: hasTrialName(status.ChainID), HasEnded: status.Ended != nil,
-	}}
+	}
 	if filepath.IsAbs(n.Dir) && userdir.Owns(n.Dir) {
 		holder, err := store.ReadHolder(vfs.Default, n.Dir)
 		n.IsOwn = err == nil && holder.Started.Equal(status.Started)

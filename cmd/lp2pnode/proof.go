@@ -178,7 +178,7 @@ func (p *packer) run(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	found, err := job.Verify(ctx, path, job.VerifyOptions{Options: record.Options{Genesis: rules, Accept: record.Acceptable()}, Receipt: bytes.NewReader(parts.Receipt)})
+	found, err := job.Verify(ctx, path, job.VerifyOptions{Genesis: rules, Accept: record.Acceptable(), Receipt: bytes.NewReader(parts.Receipt)})
 	if err != nil {
 		return asUsage(err)
 	}

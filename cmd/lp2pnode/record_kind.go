@@ -54,10 +54,10 @@ func (r *recorder) newRequest(cmd *cobra.Command, args []string) (*recordRequest
 	if cmd.Flags().Changed("receipts") && r.batch.receipts == "" && len(args) <= 1 {
 		return nil, usagef("--receipts is empty: pass the folder for the receipt files")
 	}
-	q := &recordRequest{RecordOptions: job.RecordOptions{
+	q := &recordRequest{
 		Text: r.text, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again, AllowEmpty: r.allowEmpty,
 		Lines: r.batch.lines, Receipt: r.receipt, Receipts: r.batch.receipts,
-	}}
+	}
 	if len(args) > 1 {
 		q.Paths = args
 	} else if q.Path = first(args); q.Path != "" {

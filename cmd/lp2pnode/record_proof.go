@@ -44,7 +44,7 @@ func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, q *record
 	if !errors.Is(err, safefile.ErrExists) || r.again || readableAgain(file) == "" || readableAgain(path) == "" {
 		return err
 	}
-	found, unread := job.Verify(ctx, path, job.VerifyOptions{Options: record.Options{Subject: r.subject, Accept: record.Acceptable()}, Path: file})
+	found, unread := job.Verify(ctx, path, job.VerifyOptions{Subject: r.subject, Accept: record.Acceptable(), Path: file})
 	if unread != nil || found.Code != record.CodeNoTrust || !isProofFile(path) {
 		return err
 	}

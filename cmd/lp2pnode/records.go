@@ -31,7 +31,7 @@ type listing struct {
 }
 
 func newRecords(c *cli) *cobra.Command {
-	l := &listing{lookup: lookup{cli: c}}
+	l := &listing{cli: c}
 	cmd := &cobra.Command{
 		Use:   "records",
 		Short: "List records by sender, time or name, and export them.",

@@ -18,8 +18,10 @@ import (
 func longList(n int) *client.RecordPage {
 	page := &client.RecordPage{Records: []client.RecordEntry{}, Next: "1:2", Height: 9}
 	for i := range n {
-		r := client.RecordEntry{ID: chain.Hash{byte(i)}, From: "12D3KooW", Settled: i < n-1, Text: strings.Repeat("<ü>\t ", 1+40*i/n)}
-		r.Height = uint64(i)
+		r := client.RecordEntry{
+			ID: chain.Hash{byte(i)}, From: "12D3KooW", Settled: i < n-1, Text: strings.Repeat("<ü>\t ", 1+40*i/n),
+			Height: uint64(i),
+		}
 		r.Standing.Status = record.Current
 		page.Records = append(page.Records, r)
 	}

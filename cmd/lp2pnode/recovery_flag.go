@@ -16,7 +16,7 @@ import (
 
 // recoverySetting is no setting of a node, so the settings file of a data directory cannot have it. Whoever runs
 // the node may have made the recovery, and must not be the one who names it.
-var recoverySetting = setting{name: "recovery", field: field{kind: kindList}}
+var recoverySetting = setting{name: "recovery", kind: kindList}
 
 // anyRecoveryAnnotation marks a command that works whichever recoveries its node has adopted. Its value says why that is
 // harmless. Every other command refuses a node unless that has exactly the recoveries which the user has named.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -33,9 +34,7 @@ func TestOnlyANodeThatTheUserMeansVotesToEnd(t *testing.T) {
 	want := func(nodeDir string, given map[string]value, refusal string) {
 		t.Helper()
 		o := &options{env: environment(d.env), values: map[string]value{"api": {source: fromDefault}, "data-dir": {source: fromDefault}}}
-		for name, v := range given {
-			o.values[name] = v
-		}
+		maps.Copy(o.values, given)
 		o.node.DataDir = o.values["data-dir"].text
 		o.location.facts.addDirectories(o.env, usual)
 		err := o.requireMeantNode(&client.Status{Genesis: describeChain(own).Genesis, DataDir: nodeDir}, client.New(address))

@@ -254,7 +254,7 @@ func (u *adviceTaker) patiently(line string) (status int, printed string) {
 	go func() {
 		ended <- run(ctx, strings.Fields(strings.ReplaceAll(line, "'", "")), u.env, strings.NewReader(""), out, out)
 	}()
-	for questions := 0; questions < maxQuestions; questions++ {
+	for range maxQuestions {
 		select {
 		case status := <-ended:
 			return status, out.text

@@ -208,7 +208,7 @@ func (v *verifyTrial) verify(name string, thing recordedThing) *record.BatchVerd
 	if thing.text != "" {
 		c.Options["text"], args[len(args)-1] = thing.text, "--text="+thing.text
 	}
-	found, err := job.Verify(v.t.Context(), c.Receipt, job.VerifyOptions{Options: record.Options{Genesis: v.rules, Text: thing.text}, Path: c.Path})
+	found, err := job.Verify(v.t.Context(), c.Receipt, job.VerifyOptions{Genesis: v.rules, Text: thing.text, Path: c.Path})
 	if err != nil {
 		v.t.Fatalf("%s: %v", c.name, err)
 	}

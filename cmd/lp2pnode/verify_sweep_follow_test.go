@@ -25,7 +25,7 @@ func (c *sweepCase) follow(steps ...func()) {
 		run(ctx, []string{"record", c.path, "--lines", "--follow", "--subject", c.name, "--receipt", c.receipt, "--key", c.key}, c.env, nil, io.Discard, &stderr)
 	}()
 	defer func() { cancel(); <-ended }()
-	o := job.VerifyOptions{Options: record.Options{Subject: c.name, Accept: []record.Code{record.CodeLogRestarted}}, Path: c.path, Client: client.New(c.api())}
+	o := job.VerifyOptions{Subject: c.name, Accept: []record.Code{record.CodeLogRestarted}, Path: c.path, Client: client.New(c.api())}
 	for _, step := range append(steps, func() {}) {
 		nodetest.Await(c.t, "the follower", func() bool {
 			select {

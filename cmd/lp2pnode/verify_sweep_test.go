@@ -205,7 +205,7 @@ var sweepStranger = chain.AddressOf(bytes.Repeat([]byte{9}, 32))
 // ask returns the answer of the command, and compares that of the library.
 func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion) answer {
 	receipt, path := c.save(q)
-	o := job.VerifyOptions{Options: record.Options{Genesis: c.rules}, Path: path}
+	o := job.VerifyOptions{Genesis: c.rules, Path: path}
 	api := s.nodes[q.node]
 	if q.node != "off" {
 		o.Client = client.New(api)

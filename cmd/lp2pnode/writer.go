@@ -89,7 +89,7 @@ type writerChange struct {
 // changeWriter sends an order unless done accepts the key's state. goal says what the key
 // is then. order is called only if one is needed. label, unless it is nil, becomes the key's label.
 func (s *sender) changeWriter(ctx context.Context, key chain.Address, label *string, goal string, done func(chain.Writer) bool, order func(chain.Writer) (string, error)) error {
-	answer := writerChange{WriterEntry: client.WriterEntry{Address: key}}
+	answer := writerChange{Address: key}
 	look := func() (bool, error) {
 		account, err := s.node.Account(ctx, key)
 		if err == nil {
@@ -259,7 +259,7 @@ either flag, a compromised key stays marked as compromised.`,
 			return chain.RevokeWriterOrder(key, want.StolenSince), err
 		})
 		if errors.Is(err, errStaysStolen) {
-			answer := writerChange{WriterEntry: client.WriterEntry{Address: key, Writer: want}, Done: true, Label: s.keys.label(key)}
+			answer := writerChange{Address: key, Writer: want, Done: true, Label: s.keys.label(key)}
 			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not compromised, pass --retired.\n", labelled(key, answer.Label), writerState(want))
 		}
 		return err

@@ -33,7 +33,7 @@ func (p *program) listCommands(parent, name string) {
 		flags = append(flags, p.nodeFlagsOf(command)...)
 	}
 	for _, m := range flags {
-		for _, flag := range strings.Fields(m[1] + " " + m[2]) {
+		for flag := range strings.FieldsSeq(m[1] + " " + m[2]) {
 			if m[3] != "" {
 				flag += " VALUE"
 			}

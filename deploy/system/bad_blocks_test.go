@@ -169,7 +169,7 @@ func blocksAgainstBodyRules() []badBlock {
 		}},
 		{"too large", func(w *attacker) []byte {
 			var txs []any
-			for i := 0; i < 60; i++ {
+			for i := range 60 {
 				txs = append(txs, w.tx(object{"nonce": i, "data": strings.Repeat("x", 4000)}))
 			}
 			return w.withTxs(txs...)

@@ -134,7 +134,7 @@ func (p *process) metricIfAny(name string) (v float64, there bool) {
 // logged returns when the process logged a line that contains text.
 func (p *process) logged(text string) time.Time {
 	p.t.Helper()
-	for _, line := range strings.Split(p.Log(), "\n") {
+	for line := range strings.SplitSeq(p.Log(), "\n") {
 		if !strings.Contains(line, text) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -36,9 +37,7 @@ func makeChain(t testing.TB, blocks, size int, change map[string]any) chainOnDis
 		"initial_difficulty": 1, "retarget_window": 0, "max_data_bytes": size,
 		"timestamp": time.Now().Add(-time.Duration(blocks+3600) * time.Second).UnixMilli(),
 	}
-	for name, v := range change {
-		params[name] = v
-	}
+	maps.Copy(params, change)
 	c := chainOnDisk{genesis: fastGenesis(t, params), dir: t.TempDir()}
 	rules := rulesOf(t, c.genesis)
 	lock, err := store.LockDir(c.dir, vfs.Default)

@@ -191,7 +191,7 @@ func (n *faultyNetwork) fetchReceipts(i int) {
 // requireValid verifies each receipt with the genesis file and the chain of a node.
 func (n *faultyNetwork) requireValid(p *process, rules *chain.Rules) {
 	for id, receipt := range n.receipts {
-		options := jobs.VerifyOptions{Options: record.Options{Genesis: rules}, Receipt: bytes.NewReader(receipt), Client: p.API}
+		options := jobs.VerifyOptions{Genesis: rules, Receipt: bytes.NewReader(receipt), Client: p.API}
 		v, err := jobs.Verify(n.t.Context(), "receipt", options)
 		if err != nil || v.Result != record.Valid || !v.Final {
 			n.t.Fatalf("%s: want a VALID and final receipt of %s, got %v, %v", p.name, id, v, err)

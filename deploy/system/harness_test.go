@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -169,9 +170,7 @@ func fastGenesis(t testing.TB, change map[string]any) string {
 		"halving_interval": 0, "initial_difficulty": 20000, "max_block_bytes": 200000, "max_data_bytes": 4096,
 		"retarget_window": 20, "reward": 50, "timestamp": time.Now().Add(-time.Minute).UnixMilli(),
 	}
-	for name, value := range change {
-		params[name] = value
-	}
+	maps.Copy(params, change)
 	raw, err := json.Marshal(params)
 	if err != nil {
 		t.Fatal(err)

@@ -288,7 +288,7 @@ func residentMB(t testing.TB, p *process) int {
 	if err != nil {
 		t.Skipf("no /proc on this machine: %v", err)
 	}
-	for _, line := range strings.Split(string(raw), "\n") {
+	for line := range strings.SplitSeq(string(raw), "\n") {
 		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "VmRSS:" {
 			kb, err := strconv.Atoi(fields[1])
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/big"
 	"os"
 	"sort"
@@ -116,9 +117,7 @@ func sum(parts ...[]byte) []byte {
 // without returns a copy of o without these fields.
 func without(o object, names ...string) object {
 	c := object{}
-	for k, v := range o {
-		c[k] = v
-	}
+	maps.Copy(c, o)
 	for _, name := range names {
 		delete(c, name)
 	}
@@ -189,9 +188,7 @@ func address(pub ed25519.PublicKey) string {
 // transfer signs a transaction (§5).
 func transfer(key ed25519.PrivateKey, genesis string, fields object) object {
 	tx := object{"amount": 0, "data": "", "fee": 0, "from": address(key.Public().(ed25519.PublicKey)), "nonce": 0, "to": ""}
-	for name, v := range fields {
-		tx[name] = v
-	}
+	maps.Copy(tx, fields)
 	signed := without(tx)
 	signed["chain"] = genesis
 	tx["signature"] = hex.EncodeToString(ed25519.Sign(key, canon(signed)))

@@ -15,7 +15,7 @@ import (
 func (m *backupMachine) repositoryFiles() map[string]string {
 	m.t.Helper()
 	files := map[string]string{}
-	for _, file := range strings.Fields(m.succeed("cd repository; find * -type f")) {
+	for file := range strings.FieldsSeq(m.succeed("cd repository; find * -type f")) {
 		kind, _, _ := strings.Cut(file, "/")
 		if cached, _ := filepath.Glob(m.path("cache/*/" + file)); kind == "data" && len(cached) > 0 {
 			kind = "trees" // restic caches only these packs.

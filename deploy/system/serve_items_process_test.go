@@ -31,7 +31,7 @@ type provedItem struct{ proof, content []byte }
 
 // verdict returns the verdict on the proof for a content, with the genesis alone.
 func (p provedItem) verdict(rules *chain.Rules, content []byte) string {
-	v, err := record.VerifyBatch(bytes.NewReader(p.proof), record.BatchOptions{Options: record.Options{Genesis: rules}, Content: bytes.NewReader(content)})
+	v, err := record.VerifyBatch(bytes.NewReader(p.proof), record.BatchOptions{Genesis: rules, Content: bytes.NewReader(content)})
 	if err != nil {
 		return err.Error()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -43,9 +44,7 @@ func fundedGenesis(t testing.TB, n int, units uint64, change map[string]any) (st
 		allocations[string(bare.Sign(chain.Transaction{}, seed).From)] = units
 	}
 	all := map[string]any{"allocations": allocations}
-	for name, value := range change {
-		all[name] = value
-	}
+	maps.Copy(all, change)
 	path := fastGenesis(t, all)
 	s.rules = rulesOf(t, path)
 	return path, s

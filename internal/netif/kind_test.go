@@ -23,7 +23,7 @@ func TestInterfacesAreToldApart(t *testing.T) {
 		{"virbr0", 0, false, false},
 		{"lxdbr0", 0, false, false},
 	} {
-		i := Interface{Interface: net.Interface{Name: row.name, Flags: row.flags}}
+		i := Interface{Name: row.name, Flags: row.flags}
 		if i.IsPhysical() != row.isPhysical || i.IsTunnel() != row.isTunnel {
 			t.Errorf("want %+v, got physical %t and tunnel %t", row, i.IsPhysical(), i.IsTunnel())
 		}

@@ -40,7 +40,7 @@ func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
 
 func TestAddressForTheNextMachineComesFirst(t *testing.T) {
 	var given []ma.Multiaddr
-	for _, host := range strings.Fields(`/ip4/127.0.0.1 /ip6/::1 /ip6/fe80::1 /ip6/2001:db8::5
+	for host := range strings.FieldsSeq(`/ip4/127.0.0.1 /ip6/::1 /ip6/fe80::1 /ip6/2001:db8::5
 		/ip4/172.17.0.1 /ip4/10.8.0.2 /dns4/example.org /ip4/192.168.1.5`) {
 		given = append(given, ma.StringCast(host+"/tcp/9470"))
 	}

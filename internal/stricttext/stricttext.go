@@ -49,11 +49,11 @@ func Decode(text *bufio.Reader) (*bufio.Reader, error) {
 
 // Text is [Decode] for a text in memory, except that UTF-8 loses its marks too. An error matches ErrEncoding.
 func Text(raw []byte) ([]byte, error) {
-	if bytes.HasPrefix(raw, []byte(string(mark))) {
-		for range maxMarks {
-			raw = bytes.TrimPrefix(raw, []byte(string(mark)))
+	if text, isMarked := bytes.CutPrefix(raw, []byte(string(mark))); isMarked {
+		for range maxMarks - 1 {
+			text = bytes.TrimPrefix(text, []byte(string(mark)))
 		}
-		return raw, nil
+		return text, nil
 	}
 	text, _ := Decode(bufio.NewReader(bytes.NewReader(raw))) // It fails only for an empty text.
 	return io.ReadAll(text)

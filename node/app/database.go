@@ -84,7 +84,7 @@ func tune(o *pebble.Options) {
 func (d *database) loadPosition(genesis chain.Hash) error {
 	raw, closer, err := d.Get([]byte{positionRow})
 	if errors.Is(err, pebble.ErrNotFound) {
-		d.at = position{Cursor: chain.Cursor{Hash: genesis}}
+		d.at = position{Hash: genesis}
 		return nil
 	}
 	if err != nil {

@@ -174,7 +174,7 @@ func TestStateOpensAfterAPowerCutDuringOpen(t *testing.T) {
 	disk, id, log := vfs.NewCrashableMem(), identity{format, chain.Hash{1}, "test"}, slog.New(slog.DiscardHandler)
 	d, err := openDatabase(disk, "/app", id, log)
 	check(t, err)
-	at := position{Cursor: chain.Cursor{Height: 7}}
+	at := position{Height: 7}
 	check(t, errors.Join(d.commit(d.NewBatch(), at, true), d.close()))
 	cuts := make(chan vfs.FS, 1000)
 	var afterMarker atomic.Bool

@@ -33,7 +33,7 @@ func (d *database) setAside(cause error) error {
 func (d *database) discard(genesis chain.Hash) error {
 	d.mu.Lock()
 	d.rebuilding, d.reached = true, max(d.reached, d.at.Height)
-	d.at = position{Cursor: chain.Cursor{Hash: genesis}}
+	d.at = position{Hash: genesis}
 	d.mu.Unlock()
 	d.readers.Wait()
 	cause := d.Damage()

@@ -21,7 +21,7 @@ func machineWith(t *testing.T, list string) machine {
 	var m machine
 	var prefixes []netip.Prefix
 	exits := map[netip.Prefix]netif.Interface{}
-	for _, entry := range strings.Fields("lo:up:192.168.1.2/32 " + list) {
+	for entry := range strings.FieldsSeq("lo:up:192.168.1.2/32 " + list) {
 		fields := strings.Split(entry, ":")
 		flags, isKnown := states[fields[1]]
 		if !isKnown {
@@ -30,7 +30,7 @@ func machineWith(t *testing.T, list string) machine {
 		if fields[0] == "lo" {
 			flags |= net.FlagLoopback
 		}
-		i := netif.Interface{Interface: net.Interface{Name: fields[0], Flags: flags}}
+		i := netif.Interface{Name: fields[0], Flags: flags}
 		m.interfaces = append(m.interfaces, i)
 		for _, text := range fields[2:] {
 			if prefix := netip.MustParsePrefix(text); !slices.Contains(prefixes, prefix) {
@@ -131,12 +131,12 @@ func TestLinkIsBlamedByTheRouteToTheMissingPeers(t *testing.T) {
 		c := &checker{status: &client.Status{}, discovery: &client.Discovery{}, isLocal: true, machine: machineWith(t, row.interfaces)}
 		c.peers = []client.Peer{{State: client.PeerDisconnected, Address: addressOf["office"]}} // It shows no working link.
 		var results []Result
-		for _, name := range strings.Fields(row.missing) {
+		for name := range strings.FieldsSeq(row.missing) {
 			c.peers = append(c.peers, client.Peer{ID: name, Agent: "lp2pnode/1 " + name})
 			c.discovery.Missing = append(c.discovery.Missing, client.MissingPeer{ID: name, Address: addressOf[name], Fix: "forget"})
 			results = append(results, problem("forget", "absent").about(name))
 		}
-		for _, name := range strings.Fields(row.connected) {
+		for name := range strings.FieldsSeq(row.connected) {
 			c.peers = append(c.peers, client.Peer{State: client.PeerConnected, Address: addressOf[name]})
 		}
 		var got, want, others string
@@ -154,7 +154,7 @@ func TestLinkIsBlamedByTheRouteToTheMissingPeers(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: want %q, got %q", row.what, want, got)
 		}
-		for _, name := range strings.Fields(row.missing) {
+		for name := range strings.FieldsSeq(row.missing) {
 			if strings.Contains(peers, name) == strings.Contains(others, name) {
 				t.Errorf("%s: want %s in one problem, got %q and %q", row.what, name, got, others)
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
@@ -215,8 +216,8 @@ func (b *Bad) stop() error {
 	b.cancel()
 	close(b.stops)
 	err := <-b.done
-	for i := len(b.open) - 1; i >= 0; i-- {
-		err = errors.Join(err, b.open[i].Close())
+	for _, part := range slices.Backward(b.open) {
+		err = errors.Join(err, part.Close())
 	}
 	return err
 }

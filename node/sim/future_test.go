@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -292,9 +293,7 @@ func TestNodeThatIsAheadOfAClockRecoveryMakesANewOne(t *testing.T) {
 		s.Leave(early)
 		first := early.makeClockRecovery()
 		must(0, early.tryAdopt(first))
-		for id, height := range s.leapAndReturn(s.Nodes[:3], year) {
-			heights[id] = height
-		}
+		maps.Copy(heights, s.leapAndReturn(s.Nodes[:3], year))
 		s.Leave(other)
 		if err := other.tryAdopt(first); err == nil || !strings.Contains(err.Error(), "make a new file on this node") {
 			t.Fatalf("want a refusal, got %v", err)

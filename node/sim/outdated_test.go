@@ -41,7 +41,7 @@ func (p *newerPeer) Tip() chain.State {
 
 func (p *newerPeer) Final() chain.Final {
 	if c := p.shown.Load(); c != nil {
-		return chain.Final{Cursor: c.tip.Final, ProofStart: chain.ProofStart{Seq: 1}}
+		return chain.Final{Cursor: c.tip.Final, Seq: 1}
 	}
 	return p.Ledger.Final()
 }

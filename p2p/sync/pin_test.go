@@ -61,7 +61,7 @@ func TestChainWithoutThePinIsNeitherFetchedNorBlamed(t *testing.T) {
 			run(t, c.ours, func(n *testNode, rules *chain.Rules) {
 				pinned := extend(rules, nil, 8, "ours")
 				n.setPin(pinned[4])
-				rival := &testPeer{blocks: extend(rules, nil, c.theirs, "rival"), Peer: Peer{Configured: true}}
+				rival := &testPeer{blocks: extend(rules, nil, c.theirs, "rival"), Configured: true}
 				n.connect(c.lie, rival)
 				time.Sleep(maxWait + time.Second)
 				n.requirePassedOver(rival)
@@ -147,7 +147,7 @@ func TestPeerThatMovesToThePinnedBranchIsFollowed(t *testing.T) {
 func TestNodeDoesNotWaitWhileItChecksAChainWithoutThePinAgain(t *testing.T) {
 	run(t, 5, func(n *testNode, rules *chain.Rules) {
 		n.setPin(n.ledger.stored()[4])
-		rival := &testPeer{blocks: extend(rules, nil, 20, "rival"), latency: 4 * time.Second, Peer: Peer{Configured: true}}
+		rival := &testPeer{blocks: extend(rules, nil, 20, "rival"), latency: 4 * time.Second, Configured: true}
 		n.connect(0, rival)
 		time.Sleep(rival.latency + maxWait + time.Second)
 		if asked := n.asked(rival, "headers"); asked != 2 {

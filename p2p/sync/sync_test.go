@@ -159,7 +159,7 @@ func TestManyClaimsDoNotDelaySync(t *testing.T) {
 		for range 5 * maxHeaderSyncs {
 			n.connect(1000, &testPeer{blocks: extend(rules, nil, 500, "a"), delay: silent("headers")})
 		}
-		good := &testPeer{Peer: Peer{Outbound: true}, blocks: extend(rules, nil, 500, "a")}
+		good := &testPeer{Outbound: true, blocks: extend(rules, nil, 500, "a")}
 		n.connect(0, good)
 		n.awaitTip(good, 10*time.Second)
 	})
@@ -303,7 +303,7 @@ func TestClaimsExpire(t *testing.T) {
 		requireWaiting("a configured peer", true)
 		set(func() { claimant.Online, claimant.Reason = false, reputation.ReasonClosed })
 		requireWaiting("a configured peer that has disconnected", true)
-		n.connect(0, &testPeer{Peer: Peer{Configured: true}, blocks: extend(rules, nil, 1, "ours")})
+		n.connect(0, &testPeer{Configured: true, blocks: extend(rules, nil, 1, "ours")})
 		time.Sleep(time.Second)
 		requireWaiting("after the node has caught up with a configured peer", false)
 	})

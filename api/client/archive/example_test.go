@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // A program records a directory in one transaction, and later lists what has changed in it.
@@ -27,7 +26,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	verdict, err := archive.Verify(ctx, "minutes.jsonl", "minutes", archive.VerifyOptions{Options: record.Options{Genesis: rules}})
+	verdict, err := archive.Verify(ctx, "minutes.jsonl", "minutes", archive.VerifyOptions{Genesis: rules})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (o *oldVersion) close() {
 
 // checkChain returns an error if the version is of another chain.
 func (o *oldVersion) checkChain(rules *chain.Rules) error {
-	return (&batchfile.File{Locked: o.locked, Result: batchfile.Result{Receipt: o.receipt}}).CheckChain(rules)
+	return (&batchfile.File{Locked: o.locked, Receipt: o.receipt}).CheckChain(rules)
 }
 
 func (o *oldVersion) advance() (err error) {

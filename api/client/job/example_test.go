@@ -34,7 +34,7 @@ func ExampleCount() {
 	ballot := chain.Ballot{Validator: "new", Power: 1}
 	v := &client.Validators{ // from Client.Validators
 		Validators: []client.Validator{{Address: "north", Power: 2}, {Address: "east", Power: 1}, {Address: "west", Power: 1}},
-		Proposals:  []client.Proposal{{Voter: "north", Ballot: ballot}, {Voter: "east", Ballot: chain.Ballot{Validator: "west"}}},
+		Proposals:  []client.Proposal{{Voter: "north", Ballot: ballot}, {Voter: "east", Validator: "west"}},
 	}
 	fmt.Println(job.Count(ballot, v, nil))
 	fmt.Println(job.Count(ballot, v, nil, "west"))

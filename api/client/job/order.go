@@ -65,7 +65,7 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	}
 	done, unknown := o.isDone(ctx, node, result.State == client.SendRecorded)
 	if done && isVoid(err) {
-		return &Result{Sent: client.Sent{State: client.SendRefused, Err: err}, Done: true}, nil
+		return &Result{State: client.SendRefused, Err: err, Done: true}, nil
 	}
 	result.Done, result.Warning = done, warning
 	if err == nil && result.State == client.SendRecorded {

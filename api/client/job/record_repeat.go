@@ -71,7 +71,7 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 	if err != nil && client.CodeOf(err) != client.CodeBehind { // the Sender waits for a node that is behind
 		return nil, errorf(taken.Code, "%w; the node does not confirm it: %w", taken.Err, err)
 	}
-	result := &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: current}}
+	result := &Result{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: current}
 	if current == nil {
 		if result, err = r.sendForReceipt(ctx, data); err != nil || result == nil || result.Receipt == nil {
 			return result, err

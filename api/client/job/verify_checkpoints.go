@@ -66,7 +66,7 @@ func TLogProof(ctx context.Context, receiptFile string, o VerifyOptions) ([]byte
 	if err != nil {
 		return nil, record.Verdict{}, err
 	}
-	found, err := Verify(ctx, receiptFile, VerifyOptions{Options: record.Options{Name: o.Name, Accept: record.Acceptable()}, Receipt: o.Receipt})
+	found, err := Verify(ctx, receiptFile, VerifyOptions{Name: o.Name, Accept: record.Acceptable(), Receipt: o.Receipt})
 	if err != nil {
 		return nil, record.Verdict{}, err
 	}

@@ -82,8 +82,8 @@ func unopened(err error) (*record.BatchVerdict, error) {
 	if !errors.Is(err, prooffile.ErrDamaged) {
 		return nil, err
 	}
-	return &record.BatchVerdict{Verdict: record.Verdict{
+	return &record.BatchVerdict{
 		Result: record.NotValid, Code: record.CodeDamaged, Summary: "the proof was cut off or changed",
 		Basis: fmt.Sprintf("The reason: %v. Ask for another copy.", err),
-	}}, nil
+	}, nil
 }

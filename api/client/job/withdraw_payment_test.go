@@ -125,8 +125,10 @@ func TestRecordWarnsThatItReplacesNoPayment(t *testing.T) {
 	for to, want := range map[chain.Address]Code{payee: CodeNotUndone, chain.SystemAddress: CodeNotUndone, "": ""} {
 		tx := chain.NewTransaction(chain.Transaction{From: payer, To: to, Data: "tea"})
 		var warning Code
-		o := RecordOptions{Text: "coffee", Subject: tx.ID().String()}
-		o.Warn = func(why error) { warning = codeOf(why) }
+		o := RecordOptions{
+			Text: "coffee", Subject: tx.ID().String(),
+			Warn: func(why error) { warning = codeOf(why) },
+		}
 		s := &payerOn{params: chain.Params{Consensus: "pow", MaxDataBytes: 200}}
 		if _, err := Record(t.Context(), nodeWith(t, s.params, payer, tx), s, o); err != nil || warning != want || s.sent != 1 {
 			t.Errorf("to %q: got %v and the warning %q after %d transactions", to, err, warning, s.sent)

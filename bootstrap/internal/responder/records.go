@@ -132,10 +132,11 @@ func (z zone) response(answers []dns.RR, ttl uint32) *dns.Msg {
 		return copies
 	}
 	return &dns.Msg{
-		MsgHdr:   dns.MsgHdr{Response: true, Authoritative: true},
-		Compress: true,
-		Answer:   stamp(answers),
-		Extra:    stamp(z.additionals(answers)),
+		Response:      true,
+		Authoritative: true,
+		Compress:      true,
+		Answer:        stamp(answers),
+		Extra:         stamp(z.additionals(answers)),
 	}
 }
 

@@ -109,7 +109,7 @@ func (l *link) wait(d time.Duration) (all []sent) {
 type change func(*Received[string])
 
 func ask(name string, kind uint16, changes ...change) Received[string] {
-	msg := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 7}, Question: []dns.Question{{Name: name, Qtype: kind, Qclass: dns.ClassINET}}}
+	msg := &dns.Msg{Id: 7, Question: []dns.Question{{Name: name, Qtype: kind, Qclass: dns.ClassINET}}}
 	in := Received[string]{Msg: msg, From: "asker", SameSubnet: true}
 	for _, apply := range changes {
 		apply(&in)
@@ -370,7 +370,7 @@ func TestOnlyAQueryThatAllAnswerReplacesOurOwn(t *testing.T) {
 func TestGoodbyeWithdrawsTheInstanceButNotTheService(t *testing.T) {
 	l := settled(t, 1, 0)
 	msg := l.overWire(l.nodes[0].Goodbye())
-	if got := (sent{Packet: Packet[string]{Msg: msg}}).String(); got != "PTR SRV TXT A A" {
+	if got := (sent{Msg: msg}).String(); got != "PTR SRV TXT A A" {
 		t.Errorf("got %s", got)
 	}
 	for _, r := range msg.Answer {

@@ -51,7 +51,7 @@ func (p position) before(other position) bool {
 // around them. The receipt of a stolen key still shows what is in the chain, so that finding is a warning.
 func verifyReceipt(ctx context.Context, name string, receipt []byte, o job.VerifyOptions) (*record.BatchVerdict, error) {
 	return job.Verify(ctx, name, job.VerifyOptions{
-		Options:     record.Options{Genesis: o.Genesis, Recoveries: o.Recoveries, Policy: o.Policy, Accept: record.Acceptable()},
+		Genesis: o.Genesis, Recoveries: o.Recoveries, Policy: o.Policy, Accept: record.Acceptable(),
 		Checkpoints: o.Checkpoints,
 		Client:      o.Client,
 		IfNeeded:    o.IfNeeded,

@@ -99,7 +99,7 @@ func (l *ledger) send(key byte, at time.Time, data string) *chain.Receipt {
 
 // offline returns the options of an auditor who has only the genesis file, and demands the writer's key.
 func (l *ledger) offline() job.VerifyOptions {
-	return job.VerifyOptions{Options: record.Options{Genesis: l.rules, From: address(writer)}}
+	return job.VerifyOptions{Genesis: l.rules, From: address(writer)}
 }
 
 func write(path string, content []byte) {

@@ -57,7 +57,7 @@ func (e *export) askAboutRecords(ctx context.Context, all []sent) {
 	for _, f := range e.findings {
 		reported[f.Receipt] = append(reported[f.Receipt], f.Code)
 	}
-	o := job.VerifyOptions{Options: record.Options{Genesis: e.Genesis, Recoveries: e.Recoveries, Accept: e.Accept}, Client: e.Client}
+	o := job.VerifyOptions{Genesis: e.Genesis, Recoveries: e.Recoveries, Accept: e.Accept, Client: e.Client}
 	for _, s := range all {
 		if continued[s.batch] || ctx.Err() != nil {
 			continue

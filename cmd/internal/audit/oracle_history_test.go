@@ -162,7 +162,7 @@ func (h *history) follow(at *home) (cancel func()) {
 	check(os.MkdirAll(filepath.Dir(receipt), 0o700))
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
-	o := job.RecordOptions{Path: at.log, Receipt: receipt, Subject: at.name, Options: archive.Options{Follow: true}}
+	o := job.RecordOptions{Path: at.log, Receipt: receipt, Subject: at.name, Follow: true}
 	go func() { ended <- h.record(ctx, at, o) }()
 	synctest.Sleep(time.Millisecond)
 	return func() {

@@ -153,10 +153,12 @@ func (h *history) options(q question, of *home, e *evidence) (audit.SeriesOption
 	for _, s := range q.manner {
 		apply(manners, node, s)
 	}
-	o := audit.SeriesOptions{Period: audit.Period{Since: h.moment(q.since), Until: h.moment(q.until)}}
-	o.Genesis = of.ledger.Rules()
-	o.From = of.from()
-	o.Path = filepath.Join(h.base, "given", "logs")
+	o := audit.SeriesOptions{
+		Period:  audit.Period{Since: h.moment(q.since), Until: h.moment(q.until)},
+		Genesis: of.ledger.Rules(),
+		From:    of.from(),
+		Path:    filepath.Join(h.base, "given", "logs"),
+	}
 	if !node.omitsSubject {
 		o.Subject = of.name
 	}

@@ -70,7 +70,7 @@ func (n *standIn) page(after string) client.RecordPage {
 	}
 	page.Next = fmt.Sprint(last+1, ":0")
 	if letter := n.blocks[last : last+1]; letter == strings.ToUpper(letter) {
-		page.Records = []client.RecordEntry{{Location: client.Location{Height: uint64(last + 1), Block: n.header(last + 1).Hash}, Text: letter + n.padding, Truncated: n.padding != ""}}
+		page.Records = []client.RecordEntry{{Height: uint64(last + 1), Block: n.header(last + 1).Hash, Text: letter + n.padding, Truncated: n.padding != ""}}
 	}
 	return page
 }
@@ -90,7 +90,7 @@ type reader struct {
 func newReader(t *testing.T, n *standIn) *reader {
 	server := httptest.NewServer(n)
 	t.Cleanup(server.Close)
-	return &reader{Stream: Stream{Node: client.New(server.URL)}}
+	return &reader{Node: client.New(server.URL)}
 }
 
 func (r *reader) rounds(t *testing.T, rounds int) (err error) {

@@ -102,7 +102,7 @@ func readCases(t *testing.T, path string) (cases []testCase, text string) {
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(raw)), "\n\n") {
 		input, _, _ := strings.Cut(paragraph, "\n----")
 		c := testCase{input: input, facts: Facts{Default: Chain{Dir: "default"}}}
-		for _, line := range strings.Split(input, "\n") {
+		for line := range strings.SplitSeq(input, "\n") {
 			if err := c.apply(line); err != nil {
 				t.Fatalf("%s: %v", path, err)
 			}

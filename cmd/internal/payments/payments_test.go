@@ -62,12 +62,12 @@ func (a *answers) pending(second int64, from, to chain.Address, amount byte) {
 
 func (a *answers) included(height uint64, from, to chain.Address, amount byte) {
 	id, tx := pay(from, to, amount)
-	a.history = append(a.history, client.HistoryEntry{Location: client.Location{Height: height}, ID: id, Transaction: tx})
+	a.history = append(a.history, client.HistoryEntry{Height: height, ID: id, Transaction: tx})
 }
 
 func (a *answers) mined(latest, earliest uint64) {
 	for height := latest; height >= earliest; height-- {
-		a.history = append(a.history, client.HistoryEntry{Location: client.Location{Height: height}, Kind: client.HistoryMined, Reward: 50})
+		a.history = append(a.history, client.HistoryEntry{Height: height, Kind: client.HistoryMined, Reward: 50})
 	}
 }
 

@@ -35,7 +35,7 @@ func (n *revertedBlocks) Block(_ context.Context, ref string) (*chain.Block, err
 // revert adds a block to a reorg, and gives all its transactions one state.
 func (n *revertedBlocks) revert(reorg int, state client.TxState, txs ...*chain.Transaction) {
 	height := uint64(len(n.blocks) + 1)
-	b := &chain.Block{Header: chain.Header{Height: height, Hash: chain.Hash{byte(height)}}, Transactions: txs}
+	b := &chain.Block{Height: height, Hash: chain.Hash{byte(height)}, Transactions: txs}
 	n.blocks[b.Hash.String()] = b
 	for i, tx := range txs {
 		was := client.Location{Height: height, Index: uint64(i), Block: b.Hash}

@@ -29,7 +29,7 @@ func (w *world) postItem(body string) answer { return w.call(http.MethodPost, "/
 
 // itemVerdict returns the verdict on an answer with the genesis alone, for a text or else a file.
 func (w *world) itemVerdict(a answer, text, content string) string {
-	o := record.BatchOptions{Options: record.Options{Genesis: w.rules, Text: text}}
+	o := record.BatchOptions{Genesis: w.rules, Text: text}
 	if text == "" {
 		o.Content, o.ContentPath, o.ContentName = strings.NewReader(content), "a b.pdf", "a b.pdf"
 	}

@@ -136,9 +136,9 @@ func TestEmbeddedReceiptNeedsOnlyTheGenesisFile(t *testing.T) {
 		t.Errorf("got %+v", v)
 	}
 	w.want(reply, "", none, record.Valid, record.CodeNotCompared)
-	w.want(reply, "", job.VerifyOptions{Options: record.Options{Text: "agreed"}}, record.Valid, record.CodeValid)
+	w.want(reply, "", job.VerifyOptions{Text: "agreed"}, record.Valid, record.CodeValid)
 	w.want(reply, "denied", none, record.NotValid, record.CodeDiffers)
-	w.want(reply, "agreed", job.VerifyOptions{Options: record.Options{From: keys.Generate().Address()}}, record.NotValid, record.CodeWrongSender)
+	w.want(reply, "agreed", job.VerifyOptions{From: keys.Generate().Address()}, record.NotValid, record.CodeWrongSender)
 	w.want(reply[:len(reply)-1], "agreed", none, record.NotValid, record.CodeDamaged)
 
 	agreed, denied := sha256.Sum256([]byte("agreed")), sha256.Sum256([]byte("denied"))
@@ -187,7 +187,7 @@ func TestReceiptWithoutADateDoesNotConfirmTheTime(t *testing.T) {
 	info, sign := w.forge(time.Now().Add(time.Hour)) // so that no delay of this machine dates it back
 	receipt := w.record(info)
 	receipt.Finality = nil
-	w.want(sign(receipt.Canonical()), "agreed", job.VerifyOptions{Options: record.Options{Trust: &receipt.Tip.Hash}}, record.Valid, record.CodeTimeUnconfirmed)
+	w.want(sign(receipt.Canonical()), "agreed", job.VerifyOptions{Trust: &receipt.Tip.Hash}, record.Valid, record.CodeTimeUnconfirmed)
 }
 
 func TestRequestsWithoutTheTokenRecordNothing(t *testing.T) {
@@ -258,7 +258,7 @@ func TestFurtherTimeStampsOfASignatureAreNamed(t *testing.T) {
 			t.Errorf("%q: got %s", content, v.Summary)
 		}
 	}
-	other := job.VerifyOptions{Options: record.Options{From: keys.Generate().Address()}}
+	other := job.VerifyOptions{From: keys.Generate().Address()}
 	if v := w.want(three, "", other, record.NotValid, record.CodeWrongSender); !strings.Contains(v.Summary+v.Basis, says) {
 		t.Errorf("got %s\n%s", v, v.Basis)
 	}

@@ -29,7 +29,7 @@ func TestPlanFindsTheNodesAndTheNextOwner(t *testing.T) {
 	type ids = []chain.Address
 	propose := func(voter chain.Address) func(Group) {
 		return func(g Group) {
-			g.Validators.Proposals = []client.Proposal{{Voter: voter, Ballot: chain.Ballot{Validator: "X", Power: 1}}}
+			g.Validators.Proposals = []client.Proposal{{Voter: voter, Validator: "X", Power: 1}}
 		}
 	}
 	renamed := func(g Group) { g.Members.Nodes[3].Name = "other" }

@@ -102,5 +102,5 @@ func AtTip(tip, final chain.Cursor, decision uint64, validators chain.Validators
 			validators[a] = bond
 		}
 	}
-	return &File{Recovery: chain.Recovery{Block: tip.Hash, Height: tip.Height, Seq: decision, Validators: validators}}, nil
+	return &File{Block: tip.Hash, Height: tip.Height, Seq: decision, Validators: validators}, nil
 }

@@ -27,7 +27,7 @@ func Write(t *testing.T, dir string, files map[string]string) string {
 
 // Verify trusts the last block of the receipt, and returns the result with the differences.
 func Verify(t *testing.T, receiptFile, path string, accept ...record.Code) string {
-	v := must(archive.Verify(t.Context(), receiptFile, path, archive.VerifyOptions{Options: record.Options{Accept: accept}, VerifyReceipt: func(raw []byte, o record.Options) (record.Verdict, error) {
+	v := must(archive.Verify(t.Context(), receiptFile, path, archive.VerifyOptions{Accept: accept, VerifyReceipt: func(raw []byte, o record.Options) (record.Verdict, error) {
 		o.Trust = &must(record.ParseReceipt(raw)).Tip.Hash
 		return record.Verify(raw, o), nil
 	}}))

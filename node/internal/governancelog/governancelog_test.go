@@ -56,7 +56,7 @@ func TestEachChangeIsLoggedOnceWhenItIsFinal(t *testing.T) {
 		Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: blocks, HasOrganisations: true,
 		IsSynced: func() bool { return !isSyncing },
 		Final: func() chain.Final {
-			return chain.Final{Cursor: chain.Cursor{Height: final}, ProofStart: chain.ProofStart{Validators: systemAccounts[final].Validators}}
+			return chain.Final{Height: final, Validators: systemAccounts[final].Validators}
 		},
 	}
 	w := New(cfg)

@@ -35,7 +35,7 @@ func recordPipe(ctx context.Context, s Chain, logFile, receiptFile string, o Opt
 	defer pipe.Close()
 	var b *Batcher
 	var text io.Reader // nil before the first read, which may block
-	m := &pipeMatcher{Matcher: Matcher{LogFile: logFile, ReceiptFile: receiptFile}, named: filepath.Base(filepath.Dir(logFile)) != "fd"}
+	m := &pipeMatcher{LogFile: logFile, ReceiptFile: receiptFile, named: filepath.Base(filepath.Dir(logFile)) != "fd"}
 	m.Lines = record.NewLineReader(ReaderFunc(func(p []byte) (n int, err error) {
 		if text == nil {
 			if text, err = unpackPipe(pipe, receiptFile); err != nil {

@@ -77,7 +77,7 @@ func (t *trace) moveTo(b Entry) {
 
 // find returns the index of the first entry that fits among the n before t.at, or -1.
 func (t *trace) find(ctx context.Context, n int, fits func(*Entry) bool) (int, error) {
-	for i := 0; i < n; i++ {
+	for i := range n {
 		for i == len(t.earlier) {
 			if t.cursor == "" {
 				return -1, nil

@@ -41,7 +41,7 @@ func writeTable(disk Disk, path string, rows uint64, fill func(*writer) error) e
 	if err != nil {
 		return err
 	}
-	w := &writer{file: file, header: header{buckets: rows/rowsPerBucket + 1}}
+	w := &writer{file: file, buckets: rows/rowsPerBucket + 1}
 	w.slotsOut = bufio.NewWriterSize(io.NewOffsetWriter(file, w.slotOffset(0)), bufferBytes)
 	w.rowsOut = bufio.NewWriterSize(io.NewOffsetWriter(file, w.rowOffset(0)), bufferBytes)
 	err = fill(w)

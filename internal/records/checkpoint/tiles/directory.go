@@ -47,7 +47,7 @@ func (publicDisk) Create(path string) (safefile.File, error) {
 
 // OpenDirectory makes a directory if it is missing, and locks it until Close.
 func OpenDirectory(path string) (*Directory, error) {
-	d := &Directory{Source: Source{dir: path}}
+	d := &Directory{dir: path}
 	err := safefile.MakeDirs(path, 0o777)
 	if err == nil {
 		d.lock, err = os.OpenFile(d.name(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
