@@ -70,6 +70,13 @@ func NewTransaction(t Transaction) *Transaction {
 	return &t
 }
 
+// Clone returns a copy that has its own bytes, whereas those of a decoded block's transaction keep the whole block in memory.
+func (t *Transaction) Clone() *Transaction {
+	clone := *t
+	clone.raw = slices.Clone(t.raw)
+	return &clone
+}
+
 // Raw returns the canonical JSON; the caller must not change it.
 func (t *Transaction) Raw() []byte { return t.raw }
 

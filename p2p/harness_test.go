@@ -518,6 +518,8 @@ func (m *memory) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
 	return slices.DeleteFunc(slices.Clone(ids), func(id chain.Hash) bool { return m.find(id) >= 0 }), nil
 }
 
+func (*memory) VerifiedTransaction(chain.Hash) *chain.Transaction { return nil }
+
 // find returns the index of a transaction in the pool, or -1. The caller holds mu.
 func (m *memory) find(id chain.Hash) int {
 	return slices.IndexFunc(m.pool, func(tx *chain.Transaction) bool { return tx.ID() == id })

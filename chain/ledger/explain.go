@@ -90,7 +90,7 @@ func (e explainer) accountsAfter(at chain.Cursor) (chain.Accounts, error) {
 		accounts.undo(reverted.Diff)
 	}
 	for _, hash := range branch {
-		b, err := e.ledger.block(hash, nil)
+		b, err := e.ledger.store.Block(hash)
 		if err != nil {
 			return nil, err
 		}

@@ -150,7 +150,7 @@ func (f *Finality) scheduleAfterLocked(c chain.Cursor) (schedule, error) {
 	if t, ok := f.schedules.Get(c.Hash); ok {
 		return t, nil
 	}
-	_, accounts, err := f.ledger.reorgTo(c, nil)
+	accounts, err := f.ledger.accountsAfter(c, nil)
 	if err != nil {
 		return schedule{}, err
 	}

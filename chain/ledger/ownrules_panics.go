@@ -58,7 +58,7 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 	}
 	isKnown := slices.ContainsFunc(l.panics.list(), func(p RulePanic) bool { return p.Block == b.Cursor() })
 	if !isKnown { // Sync tries the block again and again, and its fork may be deep.
-		_, _, err := l.reorgTo(b.Cursor(), []stagedBlock{{Block: b}})
+		_, err := l.accountsAfter(b.Cursor(), []stagedBlock{{Block: b}})
 		if invalid, ok := errors.AsType[*branchError](err); ok {
 			l.log.Warn("block breaks a rule", "hash", invalid.branch[0], "error", invalid.err)
 			l.verifier.markBranchInvalid(invalid)

@@ -114,19 +114,20 @@ func (f *Finality) adopt(r chain.Recovery) {
 	f.ledger.rules.Recoveries = recoveries
 	f.conflict.Store(nil)
 	f.schedules.Purge()
+	f.ledger.sideDiffs.Purge() // A recovery changes what its block does.
 }
 
 // tryRecovery returns an error if the block of a recovery does not descend from the last final
 // block, or if the recovery cannot be executed after it.
 func (f *Finality) tryRecovery(r chain.Recovery) error {
-	b, err := f.ledger.block(r.Block, nil)
+	b, err := f.ledger.store.Block(r.Block)
 	if err != nil {
 		return err
 	}
 	if on, err := f.ledger.contains(chain.Cursor{Height: r.Height, Hash: r.Block}, f.ledger.Final().Cursor, nil); err != nil || !on {
 		return errors.Join(err, fmt.Errorf("%w: block %d %s does not descend from the last final block %d", chain.ErrPolicy, r.Height, r.Block, f.ledger.Final().Height))
 	}
-	_, parent, err := f.ledger.reorgTo(chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}, nil)
+	parent, err := f.ledger.accountsAfter(chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}, nil)
 	if err != nil {
 		return err
 	}

@@ -22,21 +22,42 @@ func (e *branchError) Error() string { return fmt.Sprintf("block %s: %v", e.bran
 
 func (e *branchError) Unwrap() error { return e.err }
 
-// reorgTo returns the changes that lead from the tip to another block, stored or staged,
-// and the accounts after it. With mu held.
-func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *overlay, error) {
-	branch, fork, err := l.branchTo(to, staged)
+// accountsAfter returns the accounts after a block of any branch, stored or staged, and leaves the best chain as it is.
+// A side branch grows block by block, so it remembers what each of its blocks has changed. With mu held.
+func (l *Ledger) accountsAfter(to chain.Cursor, staged []stagedBlock) (*overlay, error) {
+	branch, from, err := l.branchTo(to, staged)
 	if err != nil {
-		return store.Batch{}, nil, err
+		return nil, err
 	}
-	return l.executeBranch(branch, fork, staged)
+	accounts, err := l.accountsAt(from.Height)
+	if err != nil {
+		return nil, err
+	}
+	for len(branch) > 0 && find(staged, branch[0]) == nil {
+		diff, isExecuted := l.sideDiffs.Get(branch[0])
+		if !isExecuted {
+			break
+		}
+		accounts.apply(diff)
+		from = chain.Cursor{Height: from.Height + 1, Hash: branch[0]}
+		branch = branch[1:]
+	}
+	executed, err := l.executeBranch(branch, from, accounts, staged)
+	for _, e := range executed {
+		l.sideDiffs.Add(e.Block.Hash, e.Diff)
+	}
+	return accounts, err
 }
+
+// keptSideDiffs is for how many blocks of side branches the ledger remembers what they have changed.
+const keptSideDiffs = 32
 
 // deepReorg is the number of reverted and applied blocks above which a reorg gets a warning.
 const deepReorg = 10_000
 
-// prepareSwitch is reorgTo for a caller that is going to commit the changes, and that calls done afterwards. The ledger does nothing
-// else meanwhile, which can take minutes, so a very deep reorg is announced, unless the user is importing blocks. With mu held.
+// prepareSwitch returns the changes that lead from the tip to another block, stored or staged. The caller commits them, and
+// calls done afterwards. The ledger does nothing else meanwhile, which can take minutes, so a very deep reorg is announced,
+// unless the user is importing blocks. With mu held.
 func (l *Ledger) prepareSwitch(origin chain.Origin, to chain.Cursor, staged []stagedBlock) (batch store.Batch, done func(), err error) {
 	done = func() {}
 	branch, fork, err := l.branchTo(to, staged)
@@ -52,29 +73,29 @@ func (l *Ledger) prepareSwitch(origin chain.Origin, to chain.Cursor, staged []st
 	if isDeep && l.makeRoom != nil {
 		done = l.makeRoom()
 	}
-	batch, _, err = l.executeBranch(branch, fork, staged)
+	if batch.Revert, err = l.blocksAbove(fork.Height); err != nil {
+		return batch, done, err
+	}
+	accounts := newOverlay(l.accounts.get)
+	for _, r := range batch.Revert {
+		accounts.undo(r.Diff)
+	}
+	batch.Apply, err = l.executeBranch(branch, fork, accounts, staged)
 	return batch, done, err
 }
 
-// executeBranch is reorgTo for the result of branchTo. With mu held.
-func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []stagedBlock) (store.Batch, *overlay, error) {
-	accounts := newOverlay(l.accounts.get)
-	reverted, err := l.blocksAbove(fork.Height)
-	if err != nil {
-		return store.Batch{}, accounts, err
-	}
-	for _, r := range reverted {
-		accounts.undo(r.Diff)
-	}
-	batch := store.Batch{Revert: reverted, Apply: make([]store.ConnectedBlock, 0, len(branch))}
+// executeBranch executes the blocks that follow one block, and changes the accounts after that block accordingly. With
+// an error, it returns the blocks that it has executed until then. With mu held.
+func (l *Ledger) executeBranch(branch []chain.Hash, from chain.Cursor, accounts *overlay, staged []stagedBlock) ([]store.ConnectedBlock, error) {
 	blocks, err := readInHashOrder(branch, func(hash chain.Hash) (*chain.Block, error) { return l.block(hash, staged) })
 	if err != nil {
-		return batch, accounts, err
+		return nil, err
 	}
-	at, err := l.StateAt(fork.Hash)
+	at, err := l.StateAt(from.Hash)
 	if err != nil {
-		return batch, accounts, err
+		return nil, err
 	}
+	executed := make([]store.ConnectedBlock, 0, len(branch))
 	history := at.History()
 	parent := &at.Tip
 	for i, hash := range branch {
@@ -83,24 +104,24 @@ func (l *Ledger) executeBranch(branch []chain.Hash, fork chain.Cursor, staged []
 		// on the stored best chain. A panic keeps only new blocks out, and would otherwise hold up a decision of the validators.
 		if find(staged, hash) == nil {
 			if err := l.own.checkBlock(parent, b); errors.Is(err, chain.ErrInvalid) {
-				return batch, accounts, &branchError{branch[i:], err}
+				return executed, &branchError{branch[i:], err}
 			}
 		}
 		parent = &b.Header
 		diff, err := l.rules.VerifyAndExecute(b, accounts.get)
 		if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
-			return batch, accounts, &branchError{branch[i:], err}
+			return executed, &branchError{branch[i:], err}
 		}
 		if err != nil {
-			return batch, accounts, fmt.Errorf("execute block %s: %w", hash, err)
+			return executed, fmt.Errorf("execute block %s: %w", hash, err)
 		}
 		accounts.apply(diff)
 		l.finality.noteExecuted(hash, accounts.get)
 		var nodes []merkle.Node
 		history, nodes = history.Append(hash[:])
-		batch.Apply = append(batch.Apply, store.ConnectedBlock{Block: b, Diff: diff, Nodes: nodes})
+		executed = append(executed, store.ConnectedBlock{Block: b, Diff: diff, Nodes: nodes})
 	}
-	return batch, accounts, nil
+	return executed, nil
 }
 
 // revertTo reverts the blocks of the best chain above a height. They stay stored. With mu held.
@@ -113,11 +134,11 @@ func (l *Ledger) revertTo(height uint64, src chain.Source) error {
 	if err != nil {
 		return err
 	}
-	batch, _, err := l.reorgTo(to.Tip.Cursor(), nil)
+	reverted, err := l.blocksAbove(height)
 	if err != nil {
 		return err
 	}
-	return l.commit(src, batch, to)
+	return l.commit(src, store.Batch{Revert: reverted}, to)
 }
 
 // branchTo returns the blocks that lead to a block from the best chain, lowest first, and
@@ -147,12 +168,15 @@ func (r *Reader) branchTo(to chain.Cursor, staged []stagedBlock) (branch []chain
 	}
 }
 
-// block returns a staged or stored block.
-func (r *Reader) block(hash chain.Hash, staged []stagedBlock) (*chain.Block, error) {
+// block returns a block that is known to be staged or stored. The caller must not change it.
+func (l *Ledger) block(hash chain.Hash, staged []stagedBlock) (*chain.Block, error) {
 	if s := find(staged, hash); s != nil {
 		return s.Block, nil
 	}
-	return r.store.Block(hash)
+	if b := l.undecided.block(hash); b != nil {
+		return b, nil
+	}
+	return l.store.Block(hash)
 }
 
 // commit makes a batch durable, then updates the tip and the pool and notifies. With mu held.
@@ -177,6 +201,9 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	l.notePairs(&batch)
 	if batch.Decision != nil {
 		l.finality.setFinal(batch.Decision)
+	}
+	if l.rules.Params.HasSchedule() {
+		l.undecided.update(batch.Put, l.Final().Height)
 	}
 	old := l.Tip().Tip
 	best.Final = l.Final().Cursor

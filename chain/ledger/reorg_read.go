@@ -12,17 +12,12 @@ import (
 // blocksAbove returns the blocks of the best chain above a height, the tip first. They lack their canonical bytes, which
 // reverting does not need, and which take half the memory of an empty block. With mu held.
 func (l *Ledger) blocksAbove(height uint64) ([]store.DisconnectedBlock, error) {
-	tip := l.Tip().Tip.Height
-	var hashes []chain.Hash
-	for at := tip; at > height; at-- {
-		hash, err := l.store.HashAt(at)
-		if err != nil {
-			return nil, missingAsDamage(err)
-		}
-		hashes = append(hashes, hash)
+	hashes, err := l.hashesAbove(height)
+	if err != nil {
+		return nil, err
 	}
 	return readInHashOrder(hashes, func(hash chain.Hash) (store.DisconnectedBlock, error) {
-		b, err := l.store.Block(hash)
+		b, err := l.block(hash, nil)
 		if err != nil {
 			return store.DisconnectedBlock{}, missingAsDamage(err)
 		}
@@ -30,6 +25,35 @@ func (l *Ledger) blocksAbove(height uint64) ([]store.DisconnectedBlock, error) {
 		withoutBytes := &chain.Block{Header: b.Header, Transactions: b.Transactions}
 		return store.DisconnectedBlock{Block: withoutBytes, Diff: diff}, missingAsDamage(err)
 	})
+}
+
+// accountsAt returns the accounts after a block of the best chain. It decodes none of the blocks above. With mu held.
+func (l *Ledger) accountsAt(height uint64) (*overlay, error) {
+	hashes, err := l.hashesAbove(height)
+	if err != nil {
+		return nil, err
+	}
+	diffs, err := readInHashOrder(hashes, l.store.UndoData)
+	if err != nil {
+		return nil, missingAsDamage(err)
+	}
+	accounts := newOverlay(l.accounts.get)
+	for _, diff := range diffs {
+		accounts.undo(diff)
+	}
+	return accounts, nil
+}
+
+// hashesAbove returns the hashes of the best chain above a height, that of the tip first. With mu held.
+func (l *Ledger) hashesAbove(height uint64) (hashes []chain.Hash, err error) {
+	for at := l.Tip().Tip.Height; at > height; at-- {
+		hash, err := l.store.HashAt(at)
+		if err != nil {
+			return nil, missingAsDamage(err)
+		}
+		hashes = append(hashes, hash)
+	}
+	return hashes, nil
 }
 
 // missingAsDamage is for the error of a row that the best chain has to have. The result no longer matches

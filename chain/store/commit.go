@@ -92,6 +92,7 @@ func (s *Store) Commit(b Batch) error {
 		err = s.write(w.batch)
 	}
 	if err == nil {
+		s.db.headers.addStored(b.Put)
 		err = s.noteCommit(w.tip, b.Decision)
 	}
 	if err == nil && !b.rollback { // Rollback has written its target

@@ -17,6 +17,18 @@ type decodedHeader struct {
 	header chain.Header
 }
 
+func (r *recentHeaders) entry(h chain.Hash) *atomic.Pointer[decodedHeader] {
+	return &r[h[len(h)-1]] // The first bytes are zeros under proof of work.
+}
+
+// addStored notes the headers of a commit's newest blocks, which the caller of Commit has verified.
+func (r *recentHeaders) addStored(blocks []NewBlock) {
+	const newest = 2 // a pair; a node that catches up does not read the others soon
+	for _, b := range blocks[max(0, len(blocks)-newest):] {
+		r.entry(b.Block.Hash).Store(&decodedHeader{b.Block.Header.Canonical(), b.Block.Header})
+	}
+}
+
 // decodeHeader is chain.Rules.DecodeHeader for the row of a hash. It keeps raw. A view of a snapshot, from which a
 // store is verified or repaired, takes nothing from memory.
 func (v view) decodeHeader(h chain.Hash, raw []byte) (chain.Header, error) {
@@ -24,7 +36,7 @@ func (v view) decodeHeader(h chain.Hash, raw []byte) (chain.Header, error) {
 	if !live {
 		return v.rules.DecodeHeader(raw)
 	}
-	entry := &db.headers[h[len(h)-1]] // The first bytes are zeros under proof of work.
+	entry := db.headers.entry(h)
 	if known := entry.Load(); known != nil && bytes.Equal(known.raw, raw) {
 		return known.header, nil
 	}

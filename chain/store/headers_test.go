@@ -30,8 +30,8 @@ func TestHeaderIsVerifiedAgainOnlyIfItsRowChanges(t *testing.T) {
 	c.rules.Engine = engine
 	want := blocks[0].Header
 	for range 3 {
-		if got := must(s.BlockInfo(want.Hash)).Header; got != want || engine.seals > 1 {
-			t.Fatalf("want %+v after at most one verification, got %+v after %d", want, got, engine.seals)
+		if got := must(s.BlockInfo(want.Hash)).Header; got != want || engine.seals > 0 {
+			t.Fatalf("want %+v without a further verification, got %+v after %d", want, got, engine.seals)
 		}
 	}
 

@@ -202,6 +202,17 @@ func (l *testLedger) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error)
 	return slices.DeleteFunc(slices.Clone(ids), func(id chain.Hash) bool { return slices.Contains(have, id) }), nil
 }
 
+func (l *testLedger) VerifiedTransaction(id chain.Hash) *chain.Transaction {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, tx := range l.pool {
+		if tx.ID() == id && tx.Verified() {
+			return tx
+		}
+	}
+	return nil
+}
+
 func (l *testLedger) AddTransaction(_ chain.Source, tx *chain.Transaction) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

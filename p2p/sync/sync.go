@@ -78,6 +78,7 @@ type Pool interface {
 	TransactionIDs(limit int) []chain.Hash
 	MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) // in the order of ids
 	AddTransaction(src chain.Source, tx *chain.Transaction) (ready bool, err error)
+	VerifiedTransaction(id chain.Hash) *chain.Transaction // nil unless this node has just checked its signature
 }
 
 // Peer is a peer with the chain that it claims to have.
