@@ -34,6 +34,7 @@ func network() []suite {
 			{what: "the same: peak memory without the program's file, MiB", run: sole, result: "peak-MB", max: laptopMiB},
 		}},
 		loneReceipt(),
+		loneCost(),
 		slowDiskReceipt(),
 		recordCommand(),
 		stream(),

@@ -9,6 +9,14 @@ func serve() suite {
 	}}
 }
 
+// loneCost returns the benchmark of the processor time that one request takes, against the last release.
+func loneCost() suite {
+	const run = "BenchmarkLoneCost"
+	return suite{"./deploy/system", run, "3x", []row{
+		{what: "serve: processor time of a lone request in serve and four validators, against the last release, ms", run: run, result: "cpu-ms", reference: "release-cpu-ms", ratio: "cpu-of-release", max: maxOfRelease, needs: "the history of the repository"},
+	}}
+}
+
 // loneReceipt returns the benchmark of one request to resting validators under rules 2, against CometBFT.
 func loneReceipt() suite {
 	const run = "BenchmarkLoneReceipt"

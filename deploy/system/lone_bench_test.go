@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -26,12 +25,31 @@ func BenchmarkLoneReceipt(b *testing.B) {
 func BenchmarkSlowDiskReceipt(b *testing.B) {
 	const delay = 5 * time.Millisecond
 	slow := withSlowSyncs(b, program(b), delay)
-	b.Setenv("PATH", filepath.Dir(slow)+string(os.PathListSeparator)+os.Getenv("PATH")) // for serve
 	comet := os.Getenv("LP2P_BENCH_COMETBFT")
 	if comet != "" {
 		comet = withSlowSyncs(b, comet, delay)
 	}
 	compareLoneWaits(b, consortiumOf(b, slow, 0).underRules2(), comet)
+}
+
+// BenchmarkLoneCost gives the requests of BenchmarkLoneReceipt to this program and by turns to the last release, and
+// compares the processor time that the validators and the gateway take for each.
+func BenchmarkLoneCost(b *testing.B) {
+	released := programOfLastRelease(b)
+	c := newConsortium(b, 0).underRules2()
+	programs := [2]*consortium{c, c.runningProgram(released)}
+	count, all := 1+int(runLength(b).Seconds()), figures{}
+	for first := 0; b.Loop(); first++ {
+		results := [2]figures{{}, {}}
+		for _, i := range []int{first % 2, 1 - first%2} {
+			measureLoneReceipts(b, programs[i], count, results[i])
+		}
+		ours, theirs := results[0].median("cpu-ms"), results[1].median("cpu-ms")
+		all.add("cpu-ms", ours)
+		all.add("release-cpu-ms", theirs)
+		all.add("cpu-of-release", ours/theirs)
+	}
+	all.report(b)
 }
 
 // compareLoneWaits reports the waits of a consortium, and those of the program of CometBFT unless that is "".
@@ -60,7 +78,7 @@ func measureLoneReceipts(b *testing.B, c *consortium, count int, all figures) fl
 	if path != "" {
 		profile.Go(func() error { return saveProfile(n.nodes[0], time.Duration(count)*400*time.Millisecond, path) })
 	}
-	s := serveWriter(b, c, n.nodes[0])
+	s := startServeOf(b, c.program, nil, importKey(b, c.writers[0]), "--api", n.nodes[0].API.URL(), "--genesis", c.genesis)
 	defer s.kill()
 	conn, pid := dialEndpoint(b, s.endpoint(recordsPath), "lone"), s.cmd.Process.Pid
 	serveBefore, nodesBefore := processorTimeOf(b, pid), n.processorTime()
