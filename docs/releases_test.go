@@ -34,21 +34,21 @@ func newestFirst(t *testing.T) (releases []string) {
 	return releases
 }
 
-func TestOnlyTheReleaseNotesNameReleases(t *testing.T) {
+func TestOnlyThePageOnEarlierCommitsNamesThem(t *testing.T) {
 	pages, _ := fs.Glob(docs.Pages(), "*.md") // the pattern is valid
 	releases := newestFirst(t)
-	linkOrAnchor := regexp.MustCompile(`(releases|earlier-commits)\.md#\w+|<a id="\w+"></a>`)
+	linkOrAnchor := regexp.MustCompile(`earlier-commits\.md#\w+|<a id="\w+"></a>`)
 	for _, page := range append(pages, "../README.md", "../CHANGELOG.md") {
 		if page == "protocol.md" { // It specifies what earlier releases send.
 			continue
 		}
-		text := linkOrAnchor.ReplaceAllString(readPage(t, page), "")
-		if page == "releases.md" || page == earlierCommits {
+		if page == earlierCommits {
 			continue
 		}
+		text := linkOrAnchor.ReplaceAllString(readPage(t, page), "")
 		for _, release := range releases {
 			if strings.Contains(text, release) {
-				t.Errorf("%s names the release %s: move that text to docs/releases.md or docs/%s", page, release, earlierCommits)
+				t.Errorf("%s names the release %s: move that text to docs/%s", page, release, earlierCommits)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func TestOnlyThePagesOnUpgradesLinkToEarlierCommits(t *testing.T) {
 			linking = append(linking, page)
 		}
 	}
-	if want := []string{"compatibility.md", "releases.md", "upgrading.md"}; !slices.Equal(linking, want) {
+	if want := []string{"compatibility.md", "upgrading.md", "../CHANGELOG.md"}; !slices.Equal(linking, want) {
 		t.Errorf("want exactly %v to link to %s, got %v", want, earlierCommits, linking)
 	}
 }
