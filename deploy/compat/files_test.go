@@ -38,6 +38,12 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "applicant")); err == nil {
 		p.checkApplicant()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "unended")); err == nil {
+		p.resumeUnendedLine()
+	}
+	if _, err := os.Stat(filepath.Join(dir, "search")); err == nil {
+		p.resumeSearch()
+	}
 	for chain := range kept.Chains {
 		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {
 			flags := "--genesis " + chain + "/genesis.json --data-dir scratch/" + export

@@ -51,7 +51,10 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command chain use"] {
 		parts["choice"] = (*program).useChoice
 	}
-	parts["applicant"] = (*program).useApplicant // The releases that lack it are frozen already.
+	// The releases that lack these are frozen already.
+	parts["applicant"] = (*program).useApplicant
+	parts["unended"] = (*program).useUnendedLine
+	parts["search"] = (*program).useSearch
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
@@ -84,7 +87,7 @@ func (p *program) useDirectories() {
 	p.json("chain export", "scratch/export.jsonl --data-dir scratch/imported-chain")
 }
 
-// useBlocks notes the JSON of a mined block, and of its acceptance and refusal.
+// useBlocks notes the JSON of a mined block, of its acceptance and refusal, and of blocks that the command submits itself.
 func (p *program) useBlocks() {
 	n := p.start("scratch/blocks", "--genesis pow/genesis.json --mine=false")
 	block := p.run("chain mine --text tea --json --api", n.hostPort())
@@ -94,6 +97,8 @@ func (p *program) useBlocks() {
 	p.write("scratch/forged.json", strings.Replace(block, `"tea"`, `"rum"`, 1))
 	refusal, _ := p.command("chain submit scratch/forged.json --json --data-dir", n.dataDir).Output() // its exit status is 1
 	p.noteOutput("chain submit", string(refusal))
+	n.ask("send", stranger, "1 --node-key --text tea") // The first block has paid the node key.
+	n.ask("chain mine", "--blocks 2")
 	n.stop()
 }
 
