@@ -60,9 +60,9 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 		return nil, fmt.Errorf("read history of %s: %w", in.Address, err)
 	}
 	out := client.History{Entries: []client.HistoryEntry{}}
-	reader := blockReader{store: h.node.Ledger().Store(), shared: &h.historyBlock}
+	reader := historyReader{blockReader: blockReader{store: h.node.Ledger().Store(), shared: &h.historyBlock}, account: in.Address}
 	for _, at := range found {
-		e, err := h.historyEntry(ctx, &reader, in.Address, at)
+		e, err := h.historyEntry(ctx, &reader, at)
 		if err != nil {
 			return nil, err
 		}
@@ -94,28 +94,59 @@ func parsePosition(name, s string) (*store.TxPos, error) {
 	return &p, nil
 }
 
-func (h *handlers) historyEntry(ctx context.Context, reader *blockReader, a chain.Address, at store.Location) (client.HistoryEntry, error) {
-	info, err := reader.store.BlockInfo(at.Block)
-	if err := cmp.Or(ctx.Err(), err); err != nil {
-		return client.HistoryEntry{}, fmt.Errorf("read block %s: %w", at.Block, err)
+// historyReader reads the blocks of one page of an account's history.
+type historyReader struct {
+	blockReader
+	account chain.Address
+	bytes   int // of all blocks that moveTo has read
+
+	block   chain.BlockSummary // the current one
+	balance *uint64            // after that block; nil if it did not change the account, or has just left the best chain
+}
+
+// moveTo makes a block the current one, without decoding its transactions.
+func (r *historyReader) moveTo(ctx context.Context, hash chain.Hash) error {
+	if r.block.Header.Hash == hash {
+		return nil
 	}
-	header := &info.Header
-	e := client.HistoryEntry{Location: client.Location(at), Timestamp: header.Timestamp}
-	if e.Balance, err = reader.balance(at.Block, a); err != nil {
-		return e, err
+	if err := ctx.Err(); err != nil {
+		return err
 	}
+	block, err := r.store.BlockSummary(hash)
+	if err != nil {
+		return fmt.Errorf("read block %s: %w", hash, err)
+	}
+	r.block = block
+	r.bytes += block.Size
+	change, err := r.store.AccountChange(hash, r.account)
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		r.balance = nil
+	case err != nil:
+		return fmt.Errorf("read what block %s changed: %w", hash, err)
+	default:
+		r.balance = &change.New.Balance
+	}
+	return nil
+}
+
+func (h *handlers) historyEntry(ctx context.Context, reader *historyReader, at store.Location) (client.HistoryEntry, error) {
+	if err := reader.moveTo(ctx, at.Block); err != nil {
+		return client.HistoryEntry{}, err
+	}
+	header := &reader.block.Header
+	e := client.HistoryEntry{Location: client.Location(at), Timestamp: header.Timestamp, Balance: reader.balance}
 	if at.Index == header.TxCount { // the miner's reward comes after the transactions
-		fees, size, err := reader.store.Fees(header)
-		reader.bytes += size
-		e.Kind, e.Reward = client.HistoryMined, h.node.Rules().Params.RewardAt(header.Height)+fees
-		return e, err
+		e.Kind = client.HistoryMined
+		e.Reward = h.node.Rules().Params.RewardAt(header.Height) + reader.block.Fees
+		return e, nil
 	}
 	_, tx, err := reader.transaction(ctx, at)
 	if err != nil {
 		return e, err
 	}
 	e.Kind, e.ID, e.Transaction = client.HistoryReceived, tx.ID(), client.Transaction{Transaction: tx}
-	if tx.From == a {
+	if tx.From == reader.account {
 		e.Kind = client.HistorySent
 	}
 	e.Organisation, err = nameOf(h.node, tx)
@@ -206,10 +237,6 @@ func (h *handlers) withConfirmations(list []mention) []mention {
 type blockReader struct {
 	store *store.Store
 	last  *chain.Block
-	bytes int // of all blocks read
-
-	diff   chain.Diff // that balance has read last
-	diffOf chain.Hash
 
 	shared *atomic.Pointer[chain.Block] // the last block of other readers; may be nil
 }
@@ -225,7 +252,7 @@ func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, 
 	if err != nil {
 		return nil, fmt.Errorf("read block %s: %w", hash, err)
 	}
-	r.last, r.bytes = b, r.bytes+len(b.Raw())
+	r.last = b
 	return b, nil
 }
 
@@ -239,24 +266,6 @@ func (r *blockReader) decode(hash chain.Hash) (*chain.Block, error) {
 	b, err := r.store.Block(hash)
 	r.shared.Store(b)
 	return b, err
-}
-
-// balance returns the balance of an account after a block. It returns nil if the block did not change
-// the account, or has just left the best chain. All calls of one reader must name the same account.
-func (r *blockReader) balance(block chain.Hash, a chain.Address) (*uint64, error) {
-	if r.diffOf != block {
-		diff, err := r.store.UndoDataOf(block, a)
-		if err != nil && !errors.Is(err, store.ErrNotFound) {
-			return nil, fmt.Errorf("read what block %s changed: %w", block, err)
-		}
-		r.diff, r.diffOf = diff, block
-	}
-	for _, c := range r.diff {
-		if c.Address == a {
-			return &c.New.Balance, nil
-		}
-	}
-	return nil, nil
 }
 
 // transaction returns a transaction at a location that an index of the store gave.

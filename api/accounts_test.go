@@ -69,6 +69,33 @@ func TestHistoryListsPaymentsRecordsAndRewards(t *testing.T) {
 	}
 }
 
+// The end of a page depends on this count, so a block counts whole and once, whether or not it is decoded.
+func TestHistoryCountsTheBytesOfEachBlockOnce(t *testing.T) {
+	n := newNode(t)
+	_, alice := keyOf(1)
+	empty := n.mine(t, alice)
+	n.add(t, n.sign(1, chain.Transaction{Data: "one", Fee: 2}))
+	n.add(t, n.sign(1, chain.Transaction{Nonce: 1, Data: "two"}))
+	full := n.mine(t, alice)
+	found, err := n.ledger.Store().History(alice, nil, 10)
+	if err != nil || len(found) != 4 {
+		t.Fatalf("want two rewards and two records, got %v, %v", found, err)
+	}
+	h := &handlers{node: n.Node}
+	reader := historyReader{blockReader: blockReader{store: n.ledger.Store()}, account: alice}
+	for i, at := range found {
+		if _, err := h.historyEntry(t.Context(), &reader, at); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 && reader.last != nil {
+			t.Error("a block was decoded for its reward")
+		}
+	}
+	if want := len(empty.Raw()) + len(full.Raw()); reader.bytes != want {
+		t.Errorf("want %d bytes, got %d", want, reader.bytes)
+	}
+}
+
 // FuzzBefore checks that every accepted text is a position in a history.
 func FuzzBefore(f *testing.F) {
 	for _, seed := range []string{"", "1:2", "9007199254740992:0", "1:4294967296", ":", "-1:0", "1:2:3", "+1:0"} {

@@ -432,15 +432,13 @@ func (m *memory) Has(hash chain.Hash) (bool, error) {
 	return m.blocks[hash] != nil, nil
 }
 
-var errNotFound = errors.New("not found")
-
 func (m *memory) StateAt(hash chain.Hash) (chain.State, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s, ok := m.states[hash]; ok {
 		return s, nil
 	}
-	return chain.State{}, errNotFound
+	return chain.State{}, chain.ErrNotStored
 }
 
 func (m *memory) RawBlock(hash chain.Hash) ([]byte, error) {
@@ -449,7 +447,7 @@ func (m *memory) RawBlock(hash chain.Hash) ([]byte, error) {
 	if b := m.blocks[hash]; b != nil {
 		return b.Raw(), nil
 	}
-	return nil, errNotFound
+	return nil, chain.ErrNotStored
 }
 
 func (m *memory) Certified() chain.Cursor { return chain.Cursor{} }

@@ -203,16 +203,14 @@ func (s *server) answer(a *answer, request any) (err error) {
 	return err
 }
 
-// storedBlock returns the bytes of a block, or nil if the ledger does not have it. It calls Has only after
-// a failed read, because Has decodes the header and verifies its signature.
+// storedBlock returns the bytes of a block, or nil if the ledger does not have it. It also returns a block that the
+// ledger has reverted for being ahead of this node's clock, because the peer judges each block by its own clock.
 func storedBlock(l Ledger, hash chain.Hash) ([]byte, error) {
-	if raw, err := l.RawBlock(hash); err == nil {
-		return raw, nil
+	raw, err := l.RawBlock(hash)
+	if errors.Is(err, chain.ErrNotStored) {
+		return nil, nil
 	}
-	if known, err := l.Has(hash); err != nil || !known {
-		return nil, err
-	}
-	return l.RawBlock(hash) // It may have arrived meanwhile.
+	return raw, err
 }
 
 // answer writes the lines of one answer, up to its limit.

@@ -289,6 +289,7 @@ func requireFailed(t *testing.T, s *Store, c *toy) {
 		"Has":           func() error { _, err := s.Has(h); return err },
 		"HashAt":        func() error { _, err := s.HashAt(0); return err },
 		"RawBlock":      func() error { _, err := s.RawBlock(h); return err },
+		"RawHeaders":    func() error { _, err := s.RawHeaders([]chain.Hash{h}); return err },
 		"SavePending":   func() error { return s.SavePending([]Pending{{}}, nil, false) },
 		"Tip":           func() error { _, err := s.Tip(); return err },
 		"Verify":        func() error { return s.Verify(t.Context(), nil) },

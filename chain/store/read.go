@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -13,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
@@ -77,25 +75,6 @@ func (s *Store) Has(hash chain.Hash) (bool, error) {
 	return s.read(func(v view) (bool, error) { return v.has(hashKey(headerRow, hash)) })
 }
 
-// RawHeader returns the canonical bytes of a block's header; ErrNotFound.
-func (s *Store) RawHeader(hash chain.Hash) ([]byte, error) {
-	return s.read(func(v view) ([]byte, error) {
-		value, err := v.header(hash)
-		return value.header, err
-	})
-}
-
-// RawHeaders is RawHeader for many blocks, and takes much less time for each.
-func (s *Store) RawHeaders(hashes []chain.Hash) ([][]byte, error) {
-	return s.read(func(v view) ([][]byte, error) { return v.rawHeaders(hashes) })
-}
-
-// RawBlock returns a block's canonical bytes; ErrNotFound.
-func (s *Store) RawBlock(hash chain.Hash) ([]byte, error) {
-	defer s.observe(StageBlock, time.Now())
-	return s.read(func(v view) ([]byte, error) { return v.rawBlock(hash) })
-}
-
 // Block returns a block. It checks what DecodeBlock checks; ErrNotFound.
 func (s *Store) Block(hash chain.Hash) (*chain.Block, error) {
 	defer s.observe(StageBlock, time.Now())
@@ -154,40 +133,26 @@ func (s *Store) UndoData(hash chain.Hash) (chain.Diff, error) {
 	return s.read(func(v view) (chain.Diff, error) { return v.undo(hash) })
 }
 
-// UndoDataOf is UndoData for a caller that needs only one account. It may leave out the others.
-func (s *Store) UndoDataOf(hash chain.Hash, a chain.Address) (chain.Diff, error) {
+// AccountChange returns how a block of the best chain changed one account, in much less time than UndoData takes for
+// a large block. It returns ErrNotFound for other blocks, and if the block did not change the account.
+func (s *Store) AccountChange(block chain.Hash, a chain.Address) (chain.AccountChange, error) {
 	public, err := a.Key()
 	if err != nil {
-		return nil, fmt.Errorf("read account: %w", err)
+		return chain.AccountChange{}, fmt.Errorf("read account: %w", err)
 	}
-	return s.read(func(v view) (chain.Diff, error) {
-		return v.load(hashKey(undoRow, hash), func(key, value []byte) (chain.Diff, error) { return decodeDiffOf(public, key, value) })
+	diff, err := s.read(func(v view) (chain.Diff, error) {
+		return v.load(hashKey(undoRow, block), func(key, value []byte) (chain.Diff, error) { return decodeDiffOf(public, key, value) })
 	})
-}
-
-// Fees returns the sum of the fees in a block, and the size of its transactions, without decoding them.
-func (s *Store) Fees(h *chain.Header) (sum uint64, size int, err error) {
-	if h.TxCount == 0 {
-		return 0, 0, nil
-	}
-	key := hashKey(bodyRow, h.Hash)
-	body, err := s.read(func(v view) ([]byte, error) { return v.get(key) })
 	if err != nil {
-		return 0, 0, required(key, err)
+		return chain.AccountChange{}, err
 	}
-	var count uint64
-	for _, after, found := bytes.Cut(body, beforeFee); found; _, after, found = bytes.Cut(after, beforeFee) {
-		sum += canonical.NewScanner(after).Integer()
-		count++
+	for _, change := range diff {
+		if change.Address == a {
+			return change, nil
+		}
 	}
-	if count != h.TxCount {
-		return 0, 0, damaged(key, "has %d fees for %d transactions", count, h.TxCount)
-	}
-	return sum, len(body), nil
+	return chain.AccountChange{}, fmt.Errorf("change of account %s in block %s: %w", a, block, ErrNotFound)
 }
-
-// beforeFee cannot occur inside a string, because a quote there is escaped.
-var beforeFee = []byte(`,"fee":`)
 
 // Transaction returns the location of a transaction on the best chain; ErrNotFound.
 func (s *Store) Transaction(id chain.Hash) (Location, error) {
@@ -388,37 +353,6 @@ func (v view) header(h chain.Hash) (headerValue, error) {
 	return v.load(hashKey(headerRow, h), decodeHeaderValue)
 }
 
-// rawHeaders reads the rows in the order of their keys with one iterator, which opens each table only once.
-func (v view) rawHeaders(hashes []chain.Hash) (headers [][]byte, err error) {
-	it, err := v.db.NewIter(&pebble.IterOptions{LowerBound: []byte{headerRow}, UpperBound: after(headerRow)})
-	if err != nil {
-		return nil, fmt.Errorf("read rows: %w", pebbledb.Classify(err))
-	}
-	defer it.Close() // Each row's error is checked below.
-	order := make([]int, len(hashes))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(a, b int) int { return hashes[a].Compare(hashes[b]) })
-	headers = make([][]byte, len(hashes))
-	for _, i := range order {
-		key := hashKey(headerRow, hashes[i])
-		if !it.SeekPrefixGE(key) && it.Error() == nil {
-			return nil, fmt.Errorf("%s: %w", rowName(key), ErrNotFound)
-		}
-		value, err := it.ValueAndErr()
-		if err := cmp.Or(it.Error(), err); err != nil {
-			return nil, fmt.Errorf("read row %s: %w", rowName(key), pebbledb.Classify(err))
-		}
-		row, err := decodeHeaderValue(key, value)
-		if err != nil {
-			return nil, err
-		}
-		headers[i] = bytes.Clone(row.header)
-	}
-	return headers, nil
-}
-
 func (v view) info(h chain.Hash) (BlockInfo, error) {
 	value, err := v.header(h)
 	if err != nil {
@@ -440,18 +374,15 @@ func (v view) requiredInfo(h chain.Hash) (BlockInfo, error) {
 	return info, required(hashKey(headerRow, h), err)
 }
 
+// rawBlock joins the rows of a block. Unlike Store.RawBlock, it does not compare the header with its hash.
 func (v view) rawBlock(h chain.Hash) ([]byte, error) {
 	value, err := v.header(h)
 	if err != nil {
 		return nil, err
 	}
-	if bytes.Contains(value.header, []byte(`,"tx_count":0,`)) { // most blocks of a quiet chain
-		return chain.JoinBlock(value.header, []byte("[]")), nil
-	}
-	key := hashKey(bodyRow, h)
-	body, err := v.get(key)
+	body, err := v.bodyOf(h, value.header)
 	if err != nil {
-		return nil, required(key, err)
+		return nil, err
 	}
 	if !bytes.Contains(value.header, []byte(`,"tx_count":`)) {
 		return nil, damaged(hashKey(headerRow, h), "is not a header")

@@ -376,7 +376,8 @@ func encodeDiff(k publicKeys, d chain.Diff) ([]byte, error) {
 
 func decodeDiff(key, value []byte) (chain.Diff, error) { return decodeDiffOf(nil, key, value) }
 
-// decodeDiffOf may leave out the accounts of other public keys, whose addresses take long to encode. nil leaves out none.
+// decodeDiffOf may leave out the accounts of other public keys, whose addresses take long to encode. With a nil key, it
+// leaves out none. It always keeps the system account, whose change shows which layout the row has.
 func decodeDiffOf(public, key, value []byte) (chain.Diff, error) {
 	d, err := (&reader{rest: value, only: public}).diff(key)
 	if err != nil || slices.ContainsFunc(d, isMisread) {
@@ -389,17 +390,17 @@ func decodeDiffOf(public, key, value []byte) (chain.Diff, error) {
 
 func (r *reader) diff(key []byte) (chain.Diff, error) {
 	var d chain.Diff
-	for len(r.rest) > 0 {
+	for i := 0; len(r.rest) > 0; i++ {
 		public := r.bytes(keySize)
 		c := chain.AccountChange{Old: r.account(public), New: r.account(public)}
 		if r.bad {
-			return nil, damaged(key, "ends within change %d", len(d))
+			return nil, damaged(key, "ends within change %d", i)
 		}
-		if r.only != nil && !bytes.Equal(public, r.only) && !bytes.Equal(public, systemKey) {
-			continue
+		isWanted := r.only == nil || bytes.Equal(public, r.only) || bytes.Equal(public, systemKey)
+		if isWanted {
+			c.Address = chain.AddressOf(public)
+			d = append(d, c)
 		}
-		c.Address = chain.AddressOf(public)
-		d = append(d, c)
 	}
 	return d, nil
 }

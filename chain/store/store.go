@@ -107,7 +107,7 @@ import (
 
 // The errors of a store. Any other error means a disk that cannot be read.
 var (
-	ErrNotFound    = errors.New("not in the store")
+	ErrNotFound    = chain.ErrNotStored
 	ErrFailed      = errors.New("write to disk failed") // the program has to end
 	ErrReadOnly    = errors.New("store is open for reading only")
 	ErrOtherChain  = errors.New("directory has another chain")
