@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
 )
 
 func newAccount(c *cli) *cobra.Command {
@@ -25,7 +26,7 @@ it shows the account that receives the node's block rewards.
 With --history, the command lists the account's transactions, the latest first, and the pending ones
 above them. The sender pays the fee. The rewards of blocks between two transactions share a row, and
 payouts of unbonded stake are not listed. A payment to the account itself has the direction self, and
-costs only its fee.
+costs only its fee. Unless you pass --limit, the list also ends after the rewards of 1,000 blocks.
 
 On a chain with organisations, the command also shows which organisation the key writes for.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice --history",
@@ -39,6 +40,10 @@ On a chain with organisations, the command also shows which organisation the key
 		if *limit < 1 {
 			return usagef("--limit: want at least 1, got %d", *limit)
 		}
+		limits := payments.Limits{Entries: *limit}
+		if !cmd.Flags().Changed("limit") {
+			limits.Rewards = defaultHistoryRewards
+		}
 		address, err := k.lookUpAddress(ctx, node, first(args))
 		named := (err == nil || errors.Is(err, errNoKey)) && hasOrganisations(ctx, node)
 		switch {
@@ -48,13 +53,13 @@ On a chain with organisations, the command also shows which organisation the key
 				return err
 			}
 			if *history {
-				return showAccountHistory(ctx, c, node, rewardAddress(status), *limit)
+				return showAccountHistory(ctx, c, node, rewardAddress(status), limits)
 			}
 			return showRewards(ctx, c, node, status)
 		case err != nil:
 			return err
 		case *history:
-			return showAccountHistory(ctx, c, node, address, *limit)
+			return showAccountHistory(ctx, c, node, address, limits)
 		case named:
 			return showWriterAccount(ctx, c, node, address)
 		}

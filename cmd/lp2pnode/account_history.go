@@ -16,6 +16,9 @@ import (
 // defaultHistoryRows leaves room on a screen of 24 lines for the rows above the table, a note and the prompt.
 const defaultHistoryRows = 14
 
+// defaultHistoryRewards is how many rewards the history lists without --limit. The node reads a block for each of them.
+const defaultHistoryRewards = 1000
+
 // textColumns is what a terminal of 80 columns has left for the text of a payment.
 const textColumns = 16
 
@@ -25,8 +28,8 @@ type accountHistory struct {
 	payments.History
 }
 
-func showAccountHistory(ctx context.Context, c *cli, node *client.Client, address chain.Address, limit int) error {
-	history, err := payments.List(ctx, node, address, limit)
+func showAccountHistory(ctx context.Context, c *cli, node *client.Client, address chain.Address, limits payments.Limits) error {
+	history, err := payments.List(ctx, node, address, limits)
 	if err != nil {
 		return err
 	}
@@ -60,11 +63,11 @@ func printAccountHistory(out *printer, h accountHistory) {
 		out.dropColumns("TEXT")
 		out.abridge("WHEN")
 	}
-	if h.HasMore {
-		out.printf("\nThere are older entries, which a higher --limit shows.\n")
-	}
 	if h.Unsearched > 0 {
 		out.printf("\nThe node has not listed %s, so some may be missing here.\n", count(h.Unsearched, "pending transaction"))
+	}
+	if h.HasMore {
+		out.printf("\nThere are older entries, which a higher --limit shows.\n")
 	}
 }
 

@@ -37,6 +37,15 @@ func TestAccountListsPaymentsForBothSides(t *testing.T) {
 	d.want("account", exitUsage, "name one of your keys after the command: alice, bob\n$")
 }
 
+func TestOnlyAHistoryWithoutLimitEndsAfterAThousandRewards(t *testing.T) {
+	d := newDesk(t, func(cfg *node.Config) { cfg.Params.RetargetWindow = 0 })
+	command := "account " + d.node.ID() + " --history"
+	d.mine(defaultHistoryRewards + 2)
+	d.want(command, exitSuccess, " mined +1000 blocks [^\n]*\n\nThere are older entries, which a higher --limit shows.\n$")
+	d.want(command+" --json", exitSuccess, `"more": true`)
+	d.want(command+" --limit 14", exitSuccess, " mined +1000 blocks .* mined +2 blocks [^\n]*\n$")
+}
+
 func TestHistoryShowsTextsAndPaymentsToOneself(t *testing.T) {
 	p := newPayer(t)
 	p.succeed("send default 5 --fee 2 --text invoice-17")
@@ -69,5 +78,8 @@ func checkHistoryFitsAScreen(t *testing.T, text string) {
 	}
 	if strings.Count(got, "\n") > 23 || strings.Count(got, "stranded") != defaultHistoryRows || !strings.Contains(got, "may be missing") {
 		t.Errorf("want one screen with all rows and a note on the mempool, got\n%s", got)
+	}
+	if !strings.HasSuffix(got, "--limit shows.\n") {
+		t.Errorf("want the last line to name the flag, got\n%s", got)
 	}
 }

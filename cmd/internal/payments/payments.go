@@ -56,14 +56,20 @@ type History struct {
 	Unsearched int `json:"unsearched_pending,omitempty"`
 }
 
-// List returns at most limit entries of an account.
-func List(ctx context.Context, node Node, account chain.Address, limit int) (History, error) {
+// Limits say where a list of entries ends.
+type Limits struct {
+	Entries int
+	Rewards int // the most blocks whose rewards are listed, in all entries together; 0 is no limit
+}
+
+// List returns the latest entries of an account, up to the first limit that it reaches.
+func List(ctx context.Context, node Node, account chain.Address, limits Limits) (History, error) {
 	// The mempool comes first, so that a transaction that is mined meanwhile appears in both answers instead of neither.
 	pool, err := node.Pool(ctx, poolPage, 0)
 	if err != nil {
 		return History{}, err
 	}
-	included, err := listIncluded(ctx, node, account, limit)
+	included, hasOlder, err := listIncluded(ctx, node, account, limits)
 	if err != nil {
 		return History{}, err
 	}
@@ -80,8 +86,8 @@ func List(ctx context.Context, node Node, account chain.Address, limit int) (His
 	entries := slices.DeleteFunc(listPending(pool, account), func(e Entry) bool { return isIncluded[e.ID] })
 	entries = append(entries, included...)
 	return History{
-		Entries:    entries[:min(len(entries), limit)],
-		HasMore:    len(entries) > limit,
+		Entries:    entries[:min(len(entries), limits.Entries)],
+		HasMore:    hasOlder || len(entries) > limits.Entries,
 		Unsearched: max(0, pool.Count-len(pool.Transactions)),
 	}, nil
 }
@@ -102,23 +108,29 @@ func listPending(pool *client.Pool, account chain.Address) []Entry {
 	return entries
 }
 
-// listIncluded returns the account's entries on the best chain, the latest first. If there are more than limit, it stops
-// after the beginning of one more.
-func listIncluded(ctx context.Context, node Node, account chain.Address, limit int) ([]Entry, error) {
-	var entries []Entry
+// listIncluded returns the account's entries on the best chain, the latest first, and whether there are more than
+// the limits allow. It may return the beginning of one entry too many.
+func listIncluded(ctx context.Context, node Node, account chain.Address, limits Limits) (entries []Entry, hasOlder bool, err error) {
+	rewards := 0
 	for before := ""; ; {
 		page, err := node.History(ctx, account, before, historyPage)
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		for _, found := range page.Entries {
+			if found.Transaction.IsZero() {
+				rewards++
+			}
+			if limits.Rewards > 0 && rewards > limits.Rewards {
+				return entries, true, nil
+			}
 			entries = add(entries, found, account)
-			if len(entries) > limit {
-				return entries, nil
+			if len(entries) > limits.Entries {
+				return entries, true, nil
 			}
 		}
 		if page.Next == "" {
-			return entries, nil
+			return entries, false, nil
 		}
 		before = page.Next
 	}

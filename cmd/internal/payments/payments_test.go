@@ -73,7 +73,12 @@ func (a *answers) mined(latest, earliest uint64) {
 
 func (a *answers) require(t *testing.T, limit int, hasMore bool, want ...string) {
 	t.Helper()
-	h, err := List(t.Context(), a, "anna", limit)
+	a.requireWithin(t, Limits{Entries: limit}, hasMore, want...)
+}
+
+func (a *answers) requireWithin(t *testing.T, limits Limits, hasMore bool, want ...string) {
+	t.Helper()
+	h, err := List(t.Context(), a, "anna", limits)
 	var got []string
 	for _, e := range h.Entries {
 		line := fmt.Sprintf("%s %s %d+%d, %d blocks, %d deep", e.Kind, e.Counterparty, e.Amount, e.Fee, e.Blocks, e.Confirmations)
@@ -85,7 +90,7 @@ func (a *answers) require(t *testing.T, limit int, hasMore bool, want ...string)
 		got = append(got, line)
 	}
 	if err != nil || h.HasMore != hasMore || h.Entries == nil || !slices.Equal(got, want) {
-		t.Errorf("limit %d: want %q and more %t, got %q and %t, %v", limit, want, hasMore, got, h.HasMore, err)
+		t.Errorf("limits %+v: want %q and more %t, got %q and %t, %v", limits, want, hasMore, got, h.HasMore, err)
 	}
 }
 
@@ -125,18 +130,40 @@ func TestRewardsDoNotDisplacePayments(t *testing.T) {
 	}
 }
 
+func TestLimitOfRewardsCountsThoseOfAllEntries(t *testing.T) {
+	a := &answers{status: client.Status{Height: 50_000}}
+	a.mined(50_000, 49_751)
+	a.included(49_750, "anna", "ben", 1)
+	a.mined(49_749, 1)
+	a.requireWithin(t, Limits{Entries: 14, Rewards: 1000}, true, "mined  12500+0, 250 blocks, 1 deep", "sent ben 1+1, 0 blocks, 251 deep", "mined  37500+0, 750 blocks, 252 deep")
+	if a.pages != 11 {
+		t.Errorf("want only the 11 pages with those entries, got %d", a.pages)
+	}
+}
+
+func TestListEndsOnlyAtARewardBeyondTheLimit(t *testing.T) {
+	a := &answers{status: client.Status{Height: 9}}
+	a.mined(9, 7)
+	a.included(6, "ben", "anna", 1)
+	limits := Limits{Entries: 14, Rewards: 3}
+	want := []string{"mined  150+0, 3 blocks, 1 deep", "received ben 1+1, 0 blocks, 4 deep"}
+	a.requireWithin(t, limits, false, want...)
+	a.mined(5, 5)
+	a.requireWithin(t, limits, true, want...)
+}
+
 func TestUnlistedPartOfTheMempoolIsCounted(t *testing.T) {
 	a := &answers{}
 	a.pending(1, "ben", "cleo", 1)
 	a.pool.Count = 5
-	if h, err := List(t.Context(), a, "anna", 1); err != nil || h.Unsearched != 4 {
+	if h, err := List(t.Context(), a, "anna", Limits{Entries: 1}); err != nil || h.Unsearched != 4 {
 		t.Errorf("want 4 unsearched transactions, got %+v, %v", h, err)
 	}
 }
 
 func TestFailedRequestGivesNoPartialList(t *testing.T) {
 	for _, method := range []string{"Pool", "History", "Status"} {
-		if _, err := List(t.Context(), &answers{failing: method}, "anna", 1); !errors.Is(err, errAway) {
+		if _, err := List(t.Context(), &answers{failing: method}, "anna", Limits{Entries: 1}); !errors.Is(err, errAway) {
 			t.Errorf("%s: got %v", method, err)
 		}
 	}
