@@ -145,3 +145,71 @@ func TestFullDiskKeepsTheBlocksBeforeTheZeros(t *testing.T) {
 	_, _ = s.Close(), lock.Close() // The store has failed.
 	requireTip(t, mem.CrashClone(vfs.CrashCloneCfg{}), c, tip)
 }
+
+// tearingDisk becomes full in the middle of a write to a log.
+type tearingDisk struct {
+	vfs.FS
+	isFull atomic.Bool
+	reuses atomic.Int64
+}
+
+type tearingLog struct {
+	vfs.File
+	disk *tearingDisk
+}
+
+func (d *tearingDisk) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := d.FS.Create(path, c)
+	if err != nil || !strings.HasSuffix(path, ".log") {
+		return f, err
+	}
+	return tearingLog{f, d}, nil
+}
+
+func (d *tearingDisk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	d.reuses.Add(1)
+	f, err := d.FS.ReuseForWrite(from, to, c)
+	return tearingLog{f, d}, err
+}
+
+func (f tearingLog) Write(b []byte) (int, error) {
+	if !f.disk.isFull.Load() {
+		return f.File.Write(b)
+	}
+	n, _ := f.File.Write(b[:len(b)/2]) // A file in memory does not fail.
+	return n, syscall.ENOSPC
+}
+
+// A log has no reserved space, so any write to it can be the one that finds the disk full.
+func TestDiskThatFillsWithinAWriteKeepsTheEarlierBlocks(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct{ flushes, blocks int }{
+		"at the end of a new log": {0, 1},
+		"within the zeros":        {0, 6},
+		"within a reused log":     {3, 1}, // Pebble reuses a log after the second flush.
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, mem := newToy(t, "toy"), vfs.NewCrashableMem()
+			disk := &tearingDisk{FS: mem}
+			s, lock, err := openOn(disk, c.rules)
+			succeed(t, err)
+			tip := c.genesis
+			for range row.flushes {
+				tip = extend(t, s, c, tip, 6)
+				succeed(t, s.db.Flush())
+			}
+			if row.flushes > 0 && disk.reuses.Load() == 0 {
+				t.Fatal("no log was reused")
+			}
+			tip = extend(t, s, c, tip, row.blocks)
+			disk.isFull.Store(true)
+			next := c.on(t, tip, 1)
+			if s.Commit(change(tip, next, next)) == nil {
+				t.Fatal("a full disk has taken a block")
+			}
+			requireFailed(t, s, c)
+			_, _ = s.Close(), lock.Close() // The store has failed.
+			requireTip(t, killed(mem), c, tip)
+		})
+	}
+}

@@ -342,7 +342,7 @@ func TestDiskFullWhileImporting(t *testing.T) {
 		t.Fatal(err)
 	}
 	in(blocks[:520]...) // more than one batch
-	// The first batch reserves more space for the database's log than this watermark leaves.
+	// The disk fills only after the first batch, so that the import has to pause in the middle.
 	source.await("the first batch on disk", func() bool {
 		tip, _ := os.ReadFile(filepath.Join(dir, "chain", "TIP"))
 		return strings.HasPrefix(string(tip), "0000000000000511 ")

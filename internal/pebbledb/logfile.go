@@ -23,7 +23,7 @@ var zeroPage [4 << 10]byte
 // because Pebble reuses old logs, and overwrites them from the beginning.
 //
 // It also keeps zeros ahead of small writes. The sync of a write that lengthens a file has to commit the journal of the
-// file system too, and so flushes the disk twice instead of once. Space that is only preallocated does not avoid that.
+// file system too, and so flushes the disk twice instead of once. Preallocating the space would not avoid that.
 // Every release reads the zeros like the rest of a reused log.
 type logFile struct {
 	vfs.File
@@ -55,7 +55,9 @@ func (f *logFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Preallocate does nothing. Pebble would reserve more than a memtable's size for each log, however little the log gets.
+// Preallocate does nothing. Pebble would reserve more than a memtable's size for each log, however little the log gets,
+// which makes a small database occupy several times the size of its files. Pebble does not depend on that space, and
+// ignores a failure to reserve it. On a full disk, the first write that lengthens the log fails and ends the database.
 func (f *logFile) Preallocate(_, _ int64) error { return nil }
 
 // SyncData is the place for the zeros, because Pebble writes a large batch in pieces that can look like small writes.
