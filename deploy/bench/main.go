@@ -256,6 +256,7 @@ func timed() []suite {
 			{what: "catching up: 100,000, per second", run: catchUp + "empty=100000", result: "per-s", reference: "composed-per-s", min: 6000},
 			{what: "catching up: the cost of one of 100,000 blocks against one of 10,000", run: catchUp + "empty=100000", result: "of-shortest", max: 1.5},
 			{what: "catching up: blocks for each sync of the disk, 100,000 empty ones", run: catchUp + "empty=100000", result: "per-sync", min: 100},
+			{what: "catching up: the server's processor time for one of 30,000 empty blocks, against the new node's, µs", run: catchUp + "empty=30000", result: "server-cpu-µs", reference: "newcomer-cpu-µs", ratio: "server-of-newcomer", max: 0.42},
 			{what: "catching up: blocks of 1,000 transfers, transfers per second", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", min: 25_000},
 			{what: "peak memory, 100,000 empty blocks, MB", run: catchUp + "empty=100000", result: "peak-MB", max: 200},
 			{what: "peak memory, blocks of 1,000 transfers, MB", run: catchUp + "transfers=1000", result: "peak-MB", max: 200},

@@ -51,11 +51,15 @@ func BenchmarkCatchUp(b *testing.B) {
 			raw := w.rawBlocks(b, old.Dir)
 			old.run()
 			units := float64(c.blocks * max(c.transfers, 1))
-			var took, processor, composed time.Duration
+			var took, server, newcomer, composed time.Duration
 			var peak, syncs int
 			for b.Loop() {
 				r := catchUp(b, w, old, uint64(c.blocks))
-				took, processor, syncs, peak = took+r.took, processor+r.processor, syncs+r.syncs, max(peak, r.peakMB)
+				took += r.took
+				server += r.server
+				newcomer += r.newcomer
+				syncs += r.syncs
+				peak = max(peak, r.peakMB)
 				composed += compose(b, w, raw)
 			}
 			each := took.Seconds() / units
@@ -64,7 +68,10 @@ func BenchmarkCatchUp(b *testing.B) {
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(units*float64(b.N)/took.Seconds(), "per-s")
-			b.ReportMetric(float64(processor.Microseconds())/float64(b.N)/units, "cpu-µs")
+			b.ReportMetric(float64((server+newcomer).Microseconds())/float64(b.N)/units, "cpu-µs")
+			b.ReportMetric(float64(server.Microseconds())/float64(b.N)/units, "server-cpu-µs")
+			b.ReportMetric(float64(newcomer.Microseconds())/float64(b.N)/units, "newcomer-cpu-µs")
+			b.ReportMetric(float64(server)/float64(newcomer), "server-of-newcomer")
 			b.ReportMetric(units*float64(b.N)/composed.Seconds(), "composed-per-s")
 			b.ReportMetric(composed.Seconds()/took.Seconds(), "of-composed")
 			b.ReportMetric(float64(peak), "peak-MB")
@@ -78,10 +85,11 @@ func BenchmarkCatchUp(b *testing.B) {
 
 // caughtUp has the measurements of one catch-up.
 type caughtUp struct {
-	took      time.Duration
-	processor time.Duration // of both nodes
-	peakMB    int           // peak of the new node
-	syncs     int           // of the new node's disk since its start
+	took     time.Duration
+	server   time.Duration // processor time of the old node
+	newcomer time.Duration // processor time of the new node since its start
+	peakMB   int           // peak of the new node
+	syncs    int           // of the new node's disk since its start
 }
 
 // catchUp runs a new node until it has the old node's chain.
@@ -92,9 +100,10 @@ func catchUp(b *testing.B, w *workload, old *process, height uint64) caughtUp {
 	fresh.await("the whole chain", func() bool { return fresh.status().Height == height })
 	end := time.Now()
 	r := caughtUp{
-		processor: processorTime(b, old) - before + processorTime(b, fresh),
-		peakMB:    memoryMB(b, fresh, "VmHWM:"),
-		syncs:     int(fresh.metric("lp2pnode_store_sync_seconds_count")),
+		server:   processorTime(b, old) - before,
+		newcomer: processorTime(b, fresh),
+		peakMB:   memoryMB(b, fresh, "VmHWM:"),
+		syncs:    int(fresh.metric("lp2pnode_store_sync_seconds_count")),
 	}
 	fresh.Stop()
 	r.took = end.Sub(fresh.logged(`msg="peer connected"`))
