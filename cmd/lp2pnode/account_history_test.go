@@ -38,7 +38,10 @@ func TestAccountListsPaymentsForBothSides(t *testing.T) {
 }
 
 func TestOnlyAHistoryWithoutLimitEndsAfterAThousandRewards(t *testing.T) {
-	d := newDesk(t, func(cfg *node.Config) { cfg.Params.RetargetWindow = 0 })
+	d := newDesk(t, func(cfg *node.Config) {
+		cfg.Mine = true // The node then needs no peers, so no warning follows the list. It does not run.
+		cfg.Params.RetargetWindow = 0
+	})
 	command := "account " + d.node.ID() + " --history"
 	d.mine(defaultHistoryRewards + 2)
 	d.want(command, exitSuccess, " mined +1000 blocks [^\n]*\n\nThere are older entries, which a higher --limit shows.\n$")
