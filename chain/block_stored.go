@@ -3,9 +3,9 @@ package chain
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
@@ -17,44 +17,45 @@ var ErrNotStored = errors.New("not in the store")
 
 // These marks cannot occur inside a string, because a quote there is escaped.
 var (
-	beforeHash      = []byte(`,"hash":`)
-	beforeNonce     = []byte(`,"nonce":`)
-	beforePrevHash  = []byte(`,"prev_hash":`)
-	beforeTimestamp = []byte(`,"timestamp":`)
-	beforeFee       = []byte(`,"fee":`)
+	beforeHash  = []byte(`,"hash":`)
+	beforeNonce = []byte(`,"nonce":`)
+	beforeFee   = []byte(`,"fee":`)
 )
 
-// quotedHashBytes is the length of a hash in JSON.
-const quotedHashBytes = len(`""`) + 2*sha256.Size
+// The lengths of the fields of a header that have a fixed size.
+const (
+	hashFieldBytes      = len(`,"hash":""`) + 2*len(Hash{})
+	prevHashFieldBytes  = len(`,"prev_hash":""`) + 2*len(Hash{})
+	signatureFieldBytes = len(`,"signature":""`) + 2*len(Signature{})
+)
 
 // IsHeaderOf reports whether raw is the canonical header of the block with a hash. It notices any change outside
 // the signature, which the hash does not cover.
 func IsHeaderOf(raw []byte, hash Hash) bool {
+	hashField := make([]byte, 0, hashFieldBytes)
+	hashField = append(hashField, `,"hash":"`...)
+	hashField = append(hex.AppendEncode(hashField, hash[:]), '"')
 	hashAt := bytes.Index(raw, beforeHash)
-	heightAt := hashAt + len(beforeHash) + quotedHashBytes
-	nonceAt := bytes.Index(raw, beforeNonce)
-	prevHashAt := bytes.Index(raw, beforePrevHash)
-	signatureAt := prevHashAt + len(beforePrevHash) + quotedHashBytes
-	timestampAt := bytes.Index(raw, beforeTimestamp)
-	if !slices.IsSorted([]int{0, hashAt, heightAt, nonceAt, prevHashAt, signatureAt, timestampAt}) {
+	if hashAt < 0 || !bytes.HasPrefix(raw[hashAt:], hashField) {
 		return false
 	}
-	var stated Hash
-	s := canonical.NewScanner(raw[hashAt+len(beforeHash) : heightAt])
-	s.Hex(stated[:])
-	if s.Err() != nil || stated != hash {
-		return false
-	}
-	s = canonical.NewScanner(raw[nonceAt:prevHashAt])
-	s.Literal(string(beforeNonce))
+	fromHeight, rest, _ := bytes.Cut(raw[hashAt+hashFieldBytes:], beforeNonce)
+	s := canonical.NewScanner(rest)
 	nonce := s.Integer()
-	s.End()
-	sealed := make([]byte, 0, 1024) // enough, unless the note has many escapes
+	rest = rest[s.Offset():]
+	if s.Err() != nil || len(rest) < prevHashFieldBytes {
+		return false
+	}
+	prevHashField, fromTimestamp := rest[:prevHashFieldBytes], rest[prevHashFieldBytes:]
+	if bytes.HasPrefix(fromTimestamp, []byte(`,"signature":`)) && len(fromTimestamp) >= signatureFieldBytes {
+		fromTimestamp = fromTimestamp[signatureFieldBytes:]
+	}
+	sealed := make([]byte, 0, 512) // enough, unless the note is long
 	sealed = append(sealed, raw[:hashAt]...)
-	sealed = append(sealed, raw[heightAt:nonceAt]...)
-	sealed = append(sealed, raw[prevHashAt:signatureAt]...)
-	sealed = append(sealed, raw[timestampAt:]...)
-	return s.Err() == nil && SealedHash(sha256.Sum256(sealed), nonce) == hash
+	sealed = append(sealed, fromHeight...)
+	sealed = append(sealed, prevHashField...)
+	sealed = append(sealed, fromTimestamp...)
+	return SealedHash(sha256.Sum256(sealed), nonce) == hash
 }
 
 // BlockSummary is what a list of blocks or of their rewards needs to know about a block.

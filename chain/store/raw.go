@@ -97,7 +97,7 @@ func (v view) rawHeaders(hashes []chain.Hash) ([][]byte, error) {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortFunc(order, func(a, b int) int { return hashes[a].Compare(hashes[b]) })
+	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) })
 	headers := make([][]byte, len(hashes))
 	for _, i := range order {
 		key := hashKey(headerRow, hashes[i])
