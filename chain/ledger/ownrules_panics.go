@@ -56,6 +56,10 @@ func (l *Ledger) notePanic(b *chain.Block, why error) error {
 	if !ok || err != nil { // The parent of a block from gossip may not be stored yet. Sync brings the block again.
 		return why
 	}
+	b, err = l.decodeBuiltBlock(b) // The ledger remembers by the block's hash what its execution shows.
+	if err != nil {
+		return err
+	}
 	isKnown := slices.ContainsFunc(l.panics.list(), func(p RulePanic) bool { return p.Block == b.Cursor() })
 	if !isKnown { // Sync tries the block again and again, and its fork may be deep.
 		_, err := l.accountsAfter(b.Cursor(), []stagedBlock{{Block: b}})
