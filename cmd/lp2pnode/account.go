@@ -24,7 +24,7 @@ your only key or the key named default, so name one if you have several others. 
 it shows the account that receives the node's block rewards.
 
 With --history, the command lists the account's transactions, the latest first, and the pending ones
-above them. The sender pays the fee. The rewards of blocks between two transactions share a row, and
+above them. The sender pays the fee. Up to 1,000 rewards between two transactions share a row, and
 payouts of unbonded stake are not listed. A payment to the account itself has the direction self, and
 costs only its fee. Unless you pass --limit, the list also ends after the rewards of 1,000 blocks.
 

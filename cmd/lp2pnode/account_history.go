@@ -19,13 +19,14 @@ const defaultHistoryRows = 14
 // defaultHistoryRewards is how many rewards the history lists without --limit. The node reads a block for each of them.
 const defaultHistoryRewards = 1000
 
-// textColumns is what a terminal of 80 columns has left for the text of a payment.
+// textColumns is what a terminal of 80 columns has left for the text of a payment, if it shows no fees.
 const textColumns = 16
 
 // accountHistory is the result of lp2pnode account --history.
 type accountHistory struct {
 	*client.Account
 	payments.History
+	limit int // of the entries
 }
 
 func showAccountHistory(ctx context.Context, c *cli, node *client.Client, address chain.Address, limits payments.Limits) error {
@@ -34,7 +35,7 @@ func showAccountHistory(ctx context.Context, c *cli, node *client.Client, addres
 		return err
 	}
 	account, err := node.Account(ctx, address)
-	return c.show(printAccountHistory)(accountHistory{account, history}, err)
+	return c.show(printAccountHistory)(accountHistory{account, history, limits.Entries}, err)
 }
 
 func printAccountHistory(out *printer, h accountHistory) {
@@ -42,16 +43,22 @@ func printAccountHistory(out *printer, h accountHistory) {
 	out.row("balance", h.Balance)
 	out.printf("\n")
 	hasText := slices.ContainsFunc(h.Entries, func(e payments.Entry) bool { return e.Data != "" })
+	// A text may displace a column of zeros, but no fee, or the rows would not add up to the balance.
+	optional, textWidth := []string{"WHEN", "FEE", "TRANSACTION"}, textColumns
+	if slices.ContainsFunc(h.Entries, func(e payments.Entry) bool { return e.Fee > 0 }) {
+		optional = []string{"WHEN", "TRANSACTION"}
+		textWidth -= len("  FEE")
+	}
 	if len(h.Entries) == 0 {
 		out.printf("The node knows of no payment from or to this account.\n")
 	} else {
-		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION", "TEXT").abridge("WHEN", "FEE", "TRANSACTION")
+		out.headings("WHEN", "DIRECTION", "OTHER SIDE", "AMOUNT", "FEE", "CONFIRMATIONS", "TRANSACTION", "TEXT").abridge(optional...)
 	}
 	for _, e := range h.Entries {
 		when := ago(time.UnixMilli(int64(e.Timestamp)))
 		text := shorten(e.Data, maxTextLetters)
 		if out.isAbridged() {
-			text = screen.Truncate(text, textColumns)
+			text = screen.Truncate(text, textWidth)
 		}
 		if e.Kind == client.HistoryMined {
 			out.row(when, e.Kind, count(e.Blocks, "block"), e.Amount, "-", confirmationsOf(e), "-", "")
@@ -67,7 +74,7 @@ func printAccountHistory(out *printer, h accountHistory) {
 		out.printf("\nThe node has not listed %s, so some may be missing here.\n", count(h.Unsearched, "pending transaction"))
 	}
 	if h.HasMore {
-		out.printf("\nThere are older entries, which a higher --limit shows.\n")
+		out.printf("\nThere are older entries. To see more, pass --limit %d.\n", 2*h.limit)
 	}
 }
 

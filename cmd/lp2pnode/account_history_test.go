@@ -44,7 +44,7 @@ func TestOnlyAHistoryWithoutLimitEndsAfterAThousandRewards(t *testing.T) {
 	})
 	command := "account " + d.node.ID() + " --history"
 	d.mine(defaultHistoryRewards + 2)
-	d.want(command, exitSuccess, " mined +1000 blocks [^\n]*\n\nThere are older entries, which a higher --limit shows.\n$")
+	d.want(command, exitSuccess, " mined +1000 blocks [^\n]*\n\nThere are older entries. To see more, pass --limit 28.\n$")
 	d.want(command+" --json", exitSuccess, `"more": true`)
 	d.want(command+" --limit 14", exitSuccess, " mined +1000 blocks .* mined +2 blocks [^\n]*\n$")
 }
@@ -60,6 +60,16 @@ func TestHistoryShowsTextsAndPaymentsToOneself(t *testing.T) {
 	}
 }
 
+func TestLongTextDoesNotDisplaceAFeeFromTheHistory(t *testing.T) {
+	h := accountHistory{Account: &client.Account{Address: someAddress}, Entries: []payments.Entry{
+		{Kind: client.HistorySent, Counterparty: someAddress, Amount: 3, Fee: 5, Data: "for the tea, and for much more"},
+	}}
+	got := printedAt(80, func(out *printer) { printAccountHistory(out, h) })
+	if !regexp.MustCompile(`AMOUNT +FEE +CONFIRMATIONS +TRANSACTION +TEXT\nsent +\S+ +3 +5 .* for the`).MatchString(got) {
+		t.Errorf("want the fee beside the transaction and its text, got\n%s", got)
+	}
+}
+
 func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
 	for _, text := range []string{"", "tea", strings.Repeat("年度报告", 20), strings.Repeat("\x1b", 16)} {
 		checkHistoryFitsAScreen(t, text)
@@ -67,7 +77,7 @@ func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
 }
 
 func checkHistoryFitsAScreen(t *testing.T, text string) {
-	h := accountHistory{Account: &client.Account{Address: someAddress}, HasMore: true, Unsearched: 7}
+	h := accountHistory{Account: &client.Account{Address: someAddress}, HasMore: true, Unsearched: 7, limit: defaultHistoryRows}
 	for range defaultHistoryRows {
 		h.Entries = append(h.Entries, payments.Entry{
 			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true, Data: text,
@@ -82,7 +92,7 @@ func checkHistoryFitsAScreen(t *testing.T, text string) {
 	if strings.Count(got, "\n") > 23 || strings.Count(got, "stranded") != defaultHistoryRows || !strings.Contains(got, "may be missing") {
 		t.Errorf("want one screen with all rows and a note on the mempool, got\n%s", got)
 	}
-	if !strings.HasSuffix(got, "--limit shows.\n") {
+	if !strings.HasSuffix(got, "--limit 28.\n") {
 		t.Errorf("want the last line to name the flag, got\n%s", got)
 	}
 }
