@@ -60,7 +60,7 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 		return nil, fmt.Errorf("read history of %s: %w", in.Address, err)
 	}
 	out := client.History{Entries: []client.HistoryEntry{}}
-	reader := historyReader{blockReader: blockReader{store: h.node.Ledger().Store(), shared: &h.historyBlock}, account: in.Address}
+	reader := historyReader{store: h.node.Ledger().Store(), shared: &h.historyBlock, account: in.Address}
 	for _, at := range found {
 		e, err := h.historyEntry(ctx, &reader, at)
 		if err != nil {

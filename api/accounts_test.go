@@ -82,7 +82,7 @@ func TestHistoryCountsTheBytesOfEachBlockOnce(t *testing.T) {
 		t.Fatalf("want two rewards and two records, got %v, %v", found, err)
 	}
 	h := &handlers{node: n.Node}
-	reader := historyReader{blockReader: blockReader{store: n.ledger.Store()}, account: alice}
+	reader := historyReader{store: n.ledger.Store(), account: alice}
 	for i, at := range found {
 		if _, err := h.historyEntry(t.Context(), &reader, at); err != nil {
 			t.Fatal(err)

@@ -9,8 +9,7 @@ import (
 )
 
 func TestOnlyAQuorumWithoutALaterBlockIsCurrent(t *testing.T) {
-	final := chain.Final{Height: 10}
-	final.Validators = chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}
+	final := chain.Final{Height: 10, Validators: chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}}
 	for name, row := range map[string]struct {
 		heard   heights
 		current bool
