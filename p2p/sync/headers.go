@@ -159,7 +159,9 @@ func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 	if h := s.headers[p.ID]; h != nil && h.pin == pin {
 		if h.isSuspended { // It goes on with the peer's present claim.
 			h.peer = p
-			h.isSuspended, h.ended, h.confirmed = false, false, false
+			h.isSuspended = false
+			h.ended = false
+			h.confirmed = false
 		}
 		return h, nil
 	}
