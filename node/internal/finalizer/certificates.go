@@ -38,9 +38,18 @@ func (f *Finalizer) answerRange(r finality.RangeRequest) ([][]byte, error) {
 
 // gapSearch is how far the search for the certificates of one gap has come.
 type gapSearch struct {
-	asked map[peer.ID]bool
-	pause time.Duration
-	again time.Time // when asked is cleared
+	requests int
+	asked    map[peer.ID]bool
+	pause    time.Duration
+	again    time.Time // when asked is cleared
+}
+
+// requestsSoFar returns 0 for a search that has not begun.
+func (s *gapSearch) requestsSoFar() int {
+	if s == nil {
+		return 0
+	}
+	return s.requests
 }
 
 // nextPeer returns a peer that was not asked lately, a validator if there is one, or "".
@@ -98,6 +107,8 @@ func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSear
 		return false, err
 	}
 	maps.DeleteFunc(searches, func(g store.Gap, _ *gapSearch) bool { return !slices.Contains(gaps, g) })
+	// The gaps take turns. Otherwise, a few that no peer can fill would use up the requests of the first search.
+	slices.SortStableFunc(gaps, func(a, b store.Gap) int { return searches[a].requestsSoFar() - searches[b].requestsSoFar() })
 	peers := f.net.Nodes()
 	for _, g := range gaps {
 		if searches[g] == nil {
@@ -107,6 +118,7 @@ func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSear
 			}
 		}
 		if id := searches[g].nextPeer(peers, f.ledger.Final().Validators); id != "" {
+			searches[g].requests++
 			return f.fetchCertificates(ctx, id, g)
 		}
 	}

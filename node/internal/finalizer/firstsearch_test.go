@@ -23,6 +23,7 @@ type searcher struct {
 	certificates []*chain.Certificate // of all decisions, the first at index 0
 	delay        time.Duration        // of the peer's answers
 	gives        int                  // certificates in each answer
+	lacksAfter   uint64               // the peer has no certificate after this decision, unless it is 0
 }
 
 func inSearch(t *testing.T, test func(*searcher)) {
@@ -35,6 +36,9 @@ func (s *searcher) AskCertificates(ctx context.Context, _ peer.ID, r finality.Ra
 	select {
 	case <-time.After(s.delay):
 	case <-ctx.Done():
+	}
+	if s.lacksAfter > 0 && r.After >= s.lacksAfter {
+		return nil, nil
 	}
 	return slices.Clone(s.certificates[r.After:][:s.gives]), nil
 }
@@ -104,6 +108,23 @@ func TestSearchOverASlowLinkLastsUntilTheLastCertificate(t *testing.T) {
 		s.requireSearch(2*time.Second, false)
 		if gaps := must(s.finalizer.cfg.Store.Gaps(1)); len(gaps) > 0 {
 			t.Errorf("want no gap, got %v", gaps)
+		}
+	})
+}
+
+func TestPermanentGapsDoNotKeepTheSearchFromAnOlderOne(t *testing.T) {
+	inSearch(t, func(s *searcher) {
+		const permanent = 15
+		for range 1 + permanent {
+			s.miss(3, time.Millisecond)
+		}
+		s.gives = 2
+		s.lacksAfter = 3
+		s.connect()
+		s.requireSearch(0, true)
+		s.requireSearch(permanent*askEvery, false) // The newer gaps are minor ones.
+		if gaps := must(s.finalizer.cfg.Store.Gaps(maxGaps)); len(gaps) != permanent {
+			t.Errorf("want the oldest gap filled after one request for each other gap, got %v", gaps)
 		}
 	})
 }
