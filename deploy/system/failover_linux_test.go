@@ -231,11 +231,8 @@ func (r *failoverRun) suffer(f fault, perSecond int) time.Duration {
 	nodetest.Await(r.t, "a change of nodes in the log", func() bool { return change.MatchString(r.gateway.log.String()[logged:]) })
 	r.awaitAnswers()
 	longest := stop()
-	reason := r.shown("/readyz", `uses node \d of 4 since change \d+, whose reason was (\w+)`)
+	reason := r.reasonOfLastChange()
 	r.t.Logf("%s: the longest wait was %s, and /readyz gives the reason %s", f.name, longest.Round(time.Millisecond), reason)
-	if reason == "" || r.shown("/metrics", `\nlp2pnode_serve_node_changes_total ([1-9])`) == "" {
-		r.t.Errorf("%s: want the change in the health and the metrics", f.name)
-	}
 	end()
 	height := r.final.highest()
 	for _, p := range r.nodes {
@@ -245,6 +242,16 @@ func (r *failoverRun) suffer(f fault, perSecond int) time.Duration {
 		})
 	}
 	return longest
+}
+
+// reasonOfLastChange waits until the health, which the gateway renews only once a second, has the last change of the metrics.
+func (r *failoverRun) reasonOfLastChange() (reason string) {
+	nodetest.Await(r.t, "the change in the health and the metrics", func() bool {
+		changes := r.shown("/metrics", `\nlp2pnode_serve_node_changes_total ([1-9]\d*)`)
+		reason = r.shown("/readyz", `uses node \d of 4 since change `+changes+`, whose reason was (\w+)`)
+		return reason != ""
+	})
+	return reason
 }
 
 // requireOneEach compares the chain with the requests and the payments. Each request has had a valid receipt of

@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
@@ -88,7 +89,7 @@ func timeReceipts(b *testing.B, n *archiveNetwork, count int) (took []time.Durat
 func measureIdle(b *testing.B, n *archiveNetwork, all figures) {
 	const day, heartbeats, quiet = 24 * time.Hour, 288, 22 * time.Second
 	first := n.nodes[0]
-	size := func() float64 { return float64(diskBytes(b, filepath.Join(first.Dir, "chain"))) }
+	size := func() float64 { return float64(usedBytes(b, filepath.Join(first.Dir, "chain"))) }
 	empty, height := size(), first.status().Height
 	timeReceipts(b, n, 5)
 	perBlock := (size() - empty) / float64(first.status().Height-height)
@@ -108,4 +109,20 @@ func measureIdle(b *testing.B, n *archiveNetwork, all figures) {
 	all.add("cpu-%", 100*slices.Max(used).Seconds()/passed)
 	all.add("block-B", perBlock)
 	all.add("MB-per-day", (max(0, size()-before)*day.Seconds()/passed+heartbeats*perBlock)/1e6)
+}
+
+// usedBytes returns the size of a store's files without the zeros that it writes ahead of its log.
+func usedBytes(b *testing.B, dir string) (size int) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			b.Fatal(err)
+		}
+		size += len(bytes.TrimRight(content, "\x00"))
+	}
+	return size
 }
