@@ -441,6 +441,11 @@ func (m *memory) StateAt(hash chain.Hash) (chain.State, error) {
 	return chain.State{}, chain.ErrNotStored
 }
 
+func (m *memory) ParentOf(hash chain.Hash) (chain.Hash, error) {
+	state, err := m.StateAt(hash)
+	return state.Tip.PrevHash, err
+}
+
 func (m *memory) RawBlock(hash chain.Hash) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
@@ -49,6 +51,25 @@ func TestOnlyAVeryDeepReorgIsAnnounced(t *testing.T) {
 				t.Errorf("want %+v, got %d lifts of the heap's limit and:\n%s", row, lifts, log)
 			}
 		})
+	}
+}
+
+func TestRevertedBlockKeepsItsParent(t *testing.T) {
+	w := newWorld(t)
+	parent := w.grow("a", "g")
+	reverted := w.grow("b", "a")
+	w.draw("g─x─y─z", nil)
+	for _, branch := range [][]string{{"a", "b"}, {"x", "y", "z"}} {
+		if _, err := w.fetch(branch...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.requireBest("g x y z")
+	if got, err := w.ledger.ParentOf(reverted.Hash); got != parent.Hash || err != nil {
+		t.Errorf("want %s, got %s, %v", parent.Hash, got, err)
+	}
+	if _, err := w.ledger.ParentOf(chain.Hash{1}); !errors.Is(err, store.ErrNotFound) {
+		t.Errorf("an unknown block: want ErrNotFound, got %v", err)
 	}
 }
 
