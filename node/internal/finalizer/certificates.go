@@ -21,6 +21,8 @@ import (
 const (
 	// maxGaps is how many gaps, the newest, the node tries to fill.
 	maxGaps = 1000
+	// firstGapPause is the time until the same peers are asked for the second time.
+	firstGapPause = 4 * askEvery
 	// maxGapPause is the longest time until the same peers are asked again. Perhaps no node has
 	// the certificates.
 	maxGapPause = time.Hour
@@ -38,24 +40,15 @@ func (f *Finalizer) answerRange(r finality.RangeRequest) ([][]byte, error) {
 
 // gapSearch is how far the search for the certificates of one gap has come.
 type gapSearch struct {
-	requests int
-	asked    map[peer.ID]bool
-	pause    time.Duration
-	again    time.Time // when asked is cleared
-}
-
-// requestsSoFar returns 0 for a search that has not begun.
-func (s *gapSearch) requestsSoFar() int {
-	if s == nil {
-		return 0
-	}
-	return s.requests
+	asked map[peer.ID]bool
+	pause time.Duration
+	again time.Time // when asked is cleared
 }
 
 // nextPeer returns a peer that was not asked lately, a validator if there is one, or "".
 func (s *gapSearch) nextPeer(peers []peer.ID, validators chain.Validators) (next peer.ID) {
 	if now := time.Now(); now.After(s.again) {
-		s.pause = min(max(2*s.pause, 4*askEvery), maxGapPause)
+		s.pause = min(max(2*s.pause, firstGapPause), maxGapPause)
 		s.asked, s.again = map[peer.ID]bool{}, now.Add(s.pause)
 	}
 	for _, i := range rand.Perm(len(peers)) {
@@ -67,18 +60,18 @@ func (s *gapSearch) nextPeer(peers []peer.ID, validators chain.Validators) (next
 	return next
 }
 
-// fillGaps fills the gaps of the store until ctx ends. It makes one fruitless request a second at most.
+// fillGaps fills the gaps of the store until ctx ends. It repeats one fruitless request a second at most.
 func (f *Finalizer) fillGaps(ctx context.Context) error {
 	searches := map[store.Gap]*gapSearch{}
 	for ctx.Err() == nil {
 		decided := f.ledger.Changed()
-		changed, err := f.fillGap(ctx, searches)
+		goOn, err := f.fillGap(ctx, searches)
 		pause := askEvery
 		if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrFailed) {
 			f.log.Error("cannot keep certificates for receipts", "error", err)
 			pause = time.Minute
 		}
-		if !changed {
+		if !goOn {
 			select {
 			case <-ctx.Done():
 			case <-time.After(pause):
@@ -100,15 +93,14 @@ func (f *Finalizer) awaitGap(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// fillGap asks at most one peer, and reports whether a gap has changed.
-func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSearch) (changed bool, err error) {
+// fillGap asks at most one peer, and reports whether the next request may follow at once. It may if a gap has changed, or
+// is in its first round of requests. Otherwise, a few gaps that no peer can fill would use up the time of the first search.
+func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSearch) (goOn bool, err error) {
 	gaps, err := f.cfg.Store.Gaps(maxGaps)
 	if err != nil || len(gaps) == 0 || f.halted() != nil || f.trust.pending.Load() {
 		return false, err
 	}
 	maps.DeleteFunc(searches, func(g store.Gap, _ *gapSearch) bool { return !slices.Contains(gaps, g) })
-	// The gaps take turns. Otherwise, a few that no peer can fill would use up the requests of the first search.
-	slices.SortStableFunc(gaps, func(a, b store.Gap) int { return searches[a].requestsSoFar() - searches[b].requestsSoFar() })
 	peers := f.net.Nodes()
 	for _, g := range gaps {
 		if searches[g] == nil {
@@ -118,8 +110,8 @@ func (f *Finalizer) fillGap(ctx context.Context, searches map[store.Gap]*gapSear
 			}
 		}
 		if id := searches[g].nextPeer(peers, f.ledger.Final().Validators); id != "" {
-			searches[g].requests++
-			return f.fetchCertificates(ctx, id, g)
+			changed, err := f.fetchCertificates(ctx, id, g)
+			return err == nil && (changed || searches[g].pause == firstGapPause), err
 		}
 	}
 	return false, nil

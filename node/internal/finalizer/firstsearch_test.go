@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,7 @@ type searcher struct {
 	delay        time.Duration        // of the peer's answers
 	gives        int                  // certificates in each answer
 	lacksAfter   uint64               // the peer has no certificate after this decision, unless it is 0
+	requests     atomic.Int64
 }
 
 func inSearch(t *testing.T, test func(*searcher)) {
@@ -33,6 +35,7 @@ func inSearch(t *testing.T, test func(*searcher)) {
 func (s *searcher) Nodes() []peer.ID { return []peer.ID{must(peer.Decode(string(s.address)))} }
 
 func (s *searcher) AskCertificates(ctx context.Context, _ peer.ID, r finality.RangeRequest) ([]*chain.Certificate, error) {
+	s.requests.Add(1)
 	select {
 	case <-time.After(s.delay):
 	case <-ctx.Done():
@@ -114,17 +117,21 @@ func TestSearchOverASlowLinkLastsUntilTheLastCertificate(t *testing.T) {
 
 func TestPermanentGapsDoNotKeepTheSearchFromAnOlderOne(t *testing.T) {
 	inSearch(t, func(s *searcher) {
-		const permanent = 15
+		const permanent = 40
 		for range 1 + permanent {
 			s.miss(3, time.Millisecond)
 		}
 		s.gives = 2
 		s.lacksAfter = 3
 		s.connect()
-		s.requireSearch(0, true)
-		s.requireSearch(permanent*askEvery, false) // The newer gaps are minor ones.
+		s.requireSearch(askEvery/2, false) // The newer gaps are minor ones.
 		if gaps := must(s.finalizer.cfg.Store.Gaps(maxGaps)); len(gaps) != permanent {
-			t.Errorf("want the oldest gap filled after one request for each other gap, got %v", gaps)
+			t.Errorf("want the oldest gap filled, got %v", gaps)
+		}
+		first := s.requests.Load()
+		synctest.Sleep(10 * askEvery)
+		if repeated := s.requests.Load() - first; first != 1+permanent || repeated < 1 || repeated > 10 {
+			t.Errorf("want one request for each gap, and then at most one a second, got %d and %d", first, repeated)
 		}
 	})
 }
