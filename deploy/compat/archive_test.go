@@ -23,7 +23,9 @@ type answers struct {
 func (p *program) keepOutput(command string, args ...string) {
 	p.t.Helper()
 	line := command + " --json " + strings.Join(args, " ")
-	p.answers.Commands[line] = p.run(line)
+	offline := newProgram(p.t, p.path, p.dir)
+	offline.env = []string{"HOME=" + p.t.TempDir()} // In the usual home, verify would find the running nodes, and ask them.
+	p.answers.Commands[line] = offline.run(line)
 	p.noteOutput(command, p.answers.Commands[line])
 }
 
