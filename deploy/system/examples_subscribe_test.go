@@ -30,7 +30,8 @@ func requireBlocksFrom(t *testing.T, example string) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	cfg := nodetest.Config()
-	cfg.Mine, cfg.MineAlone, cfg.MaxHashrate, cfg.Params.MaxDataBytes = true, true, 3000, 30_000
+	cfg.Mine, cfg.MineAlone, cfg.Params.MaxDataBytes = true, true, 30_000
+	cfg.MaxHashrate = 1000 // That is a block a second, so that few pile up while a busy machine holds the example back.
 	n := nodetest.Start(t, cfg)
 	subscriber := exec.CommandContext(t.Context(), program, n.Addrs()[0])
 	subscriber.Stderr = os.Stderr
@@ -56,10 +57,14 @@ func requireBlocksFrom(t *testing.T, example string) {
 	}
 	b := next()
 	for nonce, text := range []string{"small", strings.Repeat("large", 5000)} {
-		if err := n.SubmitTransaction(t.Context(), rules.Sign(chain.Transaction{Nonce: uint64(nonce), Data: text}, make([]byte, 32))); err != nil {
+		tx := rules.Sign(chain.Transaction{Nonce: uint64(nonce), Data: text}, make([]byte, 32))
+		if err := n.SubmitTransaction(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
 		for b.TxCount == 0 || b.Transactions[0].Data != text {
+			if at, err := n.Store().Transaction(tx.ID()); err == nil && at.Height+10 < b.Height {
+				t.Fatalf("the example has printed block %d, but not block %d with the record", b.Height, at.Height)
+			}
 			b = next()
 		}
 	}

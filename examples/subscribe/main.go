@@ -86,7 +86,7 @@ func subscribe(ctx context.Context, address string, out io.Writer, options ...li
 	if err != nil {
 		return err
 	}
-	blocks, err := topic.Subscribe()
+	blocks, err := topic.Subscribe(pubsub.WithBufferSize(256)) // The library silently drops what does not fit, by default after 32 blocks.
 	if err != nil {
 		return err
 	}
