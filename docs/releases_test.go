@@ -47,7 +47,11 @@ func TestOnlyThePageOnEarlierCommitsNamesThem(t *testing.T) {
 		}
 		text := linkOrAnchor.ReplaceAllString(readPage(t, page), "")
 		for _, release := range releases {
-			if strings.Contains(text, release) {
+			isUpgradedFrom := page == "../CHANGELOG.md" && release == releases[0]
+			if isUpgradedFrom && !strings.Contains(text, release) {
+				t.Errorf("%s does not name the last release, %s, from which its steps lead", page, release)
+			}
+			if !isUpgradedFrom && strings.Contains(text, release) {
 				t.Errorf("%s names the release %s: move that text to docs/%s", page, release, earlierCommits)
 			}
 		}
