@@ -169,10 +169,11 @@ func pageLinks(path string, first, next, tip, limit uint64) string {
 
 type forksInput struct {
 	Depth uint64           `query:"depth" minimum:"1" maximum:"1000" default:"20" doc:"number of heights below the highest"`
-	To    optional[uint64] `query:"to" maximum:"9007199254740991" doc:"the highest height; if absent, the tip and everything above it"`
+	To    optional[uint64] `query:"to" maximum:"9007199254740991" doc:"the highest height; if absent, the tip and up to 1000 heights above it"`
 }
 
-// forks returns all known blocks of some heights. A branch above the tip has less work.
+// forks returns all known blocks of some heights. A branch above the tip has less work, or lacks the pinned block, in which
+// case it can have any length.
 func (h *handlers) forks(ctx context.Context, in *forksInput) (*output[[]client.BlockInfo], error) {
 	st := h.node.Ledger().Store()
 	tip := h.node.Ledger().Tip().Tip.Height
@@ -183,7 +184,7 @@ func (h *handlers) forks(ctx context.Context, in *forksInput) (*output[[]client.
 		return nil, fmt.Errorf("read heights from %d: %w", low, err)
 	}
 	blocks := []client.BlockInfo{}
-	for height := low; height <= high || !in.To.Set; height++ {
+	for height := low; height <= high || !in.To.Set && height <= tip+client.MaxForksAboveTip; height++ {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	people "github.com/lp2pnode/lp2pnode/internal/input"
 )
 
@@ -49,6 +50,9 @@ func (h *handlers) blockOutcome(b *chain.Block, err error) (client.SubmittedBloc
 		return client.SubmittedBlock{Outcome: client.BlockRefused, Rule: string(broken.Rule), Want: broken.Want, Got: broken.Got, Detail: detail}, nil
 	case errors.Is(err, chain.ErrInvalidState): // without a rule of its own, it descends from an invalid block
 		return h.blockOutcome(b, chain.InvalidState(chain.RulePrevHash, "a valid block", b.PrevHash))
+	case errors.Is(err, ledger.ErrLacksPin):
+		const detail = "the node lacks its pinned block, and takes no other one until it has that; add a whole branch with lp2pnode chain import"
+		return client.SubmittedBlock{Outcome: client.BlockRefused, Rule: rulePolicy, Detail: detail}, nil
 	case errors.Is(err, chain.ErrPolicy):
 		detail := fmt.Sprintf("it does not extend the best chain, and is not kept as a side branch (%v); make a new block on the tip", err)
 		return client.SubmittedBlock{Outcome: client.BlockRefused, Rule: rulePolicy, Detail: detail}, nil

@@ -28,12 +28,15 @@ func (r *routes) markView(ctx huma.Context, next func(huma.Context)) {
 func (r *routes) view(address chain.Address) (view chainview.View, err error) {
 	l := r.node.Ledger()
 	view.Settled = l.Final().Cursor // It is read first, so that it is never above the tip.
+	lacksPin := l.LacksPin()
 	tip := l.Tip().Tip
 	view.Height = tip.Height
 	view.Timestamp = tip.Timestamp
 	view.Recoveries = r.recoveries
 	if len(r.node.Rules().Params.Validators) == 0 {
-		view.Settled.Height = tip.Height - min(tip.Height, client.SettledConfirmations-1)
+		if !lacksPin {
+			view.Settled.Height = tip.Height - min(tip.Height, client.SettledConfirmations-1)
+		}
 		view.Settled.Hash, err = l.Store().HashAt(view.Settled.Height)
 	}
 	if err != nil || address == "" || checkAddress(address) != nil {

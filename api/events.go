@@ -40,7 +40,8 @@ repeats, send the last id as from or in the header Last-Event-ID, as a browser's
 transactions and peers are not repeated. An idle stream sends a comment or ping every 15 s. If the node does not know
 the position, it answers with status 410. A node that is behind opens the stream instead, with the header
 Lp2p-Behind-Code, and sends start once it has reached the position. If it catches up without that, it ends the
-stream, a WebSocket with the code 4410, and the next request gets status 410.`
+stream, a WebSocket with the code 4410, and the next request gets status 410. A node that lacks its pinned block
+opens every stream in that way, and sends start only once it has the block.`
 
 const (
 	heartbeat           = 15 * time.Second // between two pings of an idle stream
@@ -63,12 +64,22 @@ func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamRes
 	if err != nil {
 		return nil, err
 	}
-	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
 	state := lookupStateOf(ctx)
-	if p, ok := errors.AsType[*problem](err); ok && p.denies() && state.lag.code != "" {
+	lacksPin := h.node.Ledger().LacksPin()
+	if at == (chain.Cursor{}) && !lacksPin {
+		at = tipOf(h.node)
+	}
+	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
+	p, isProblem := errors.AsType[*problem](err)
+	switch {
+	case lacksPin:
+		code, why := h.node.KnownBehind()
+		state.announce(lag{code, why})
+		f.waiting = true
+	case isProblem && p.denies() && state.lag.code != "":
 		state.announce(state.lag)
 		f.waiting = true
-	} else if err != nil {
+	case err != nil:
 		return nil, err
 	}
 	memoryOf(ctx).work.shrink(0)
@@ -89,6 +100,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, f *follower) {
 	}
 }
 
+// position returns where the client wants to begin, or zero for the tip.
 func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	name, text := "query.from", in.From
 	if in.LastEventID != "" {
@@ -99,8 +111,7 @@ func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	}
 	switch text {
 	case "":
-		tip := h.node.Ledger().Tip().Tip
-		return tip.Cursor(), nil
+		return chain.Cursor{}, nil
 	case "genesis":
 		return h.node.Rules().Genesis().Cursor(), nil
 	}
@@ -109,6 +120,11 @@ func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 		return at, newProblem(http.StatusUnprocessableEntity, "%s: %v", name, err)
 	}
 	return at, nil
+}
+
+func tipOf(n *node.Node) chain.Cursor {
+	tip := n.Ledger().Tip().Tip
+	return tip.Cursor()
 }
 
 // eventWriter sends events to one client. An error means that the client has left or is too slow.
@@ -123,11 +139,11 @@ type follower struct {
 	node    *node.Node
 	headers bool
 	kinds   []client.EventKind      // that the client asked for; empty: all
-	at      chain.Cursor            // the tip after the last event
+	at      chain.Cursor            // the tip after the last event; zero while a stream from the tip waits for the pin
 	pool    uint64                  // position in the log of the pool
 	peers   map[peer.ID]peerSummary // as last sent
 	final   uint64                  // height of the final block that was last sent
-	waiting bool                    // the node was behind and lacked the position when the stream was opened
+	waiting bool                    // when the stream was opened, the node lacked its pin, or was behind and lacked the position
 }
 
 // peerSummary has the fields of a peer whose change is an event.

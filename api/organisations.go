@@ -21,7 +21,7 @@ func addOrganisationRoutes(r *routes, h *handlers) {
 		independentOfLag, readsNoBlocks), h.organisations)
 	r.add(operation(accountRoutes, "GET /v1/organisations/{name}/writers", "writers", "The keys that an organisation has or had, the oldest first",
 		readsNoBlocks), h.writers)
-	r.add(operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block"), h.blockNames)
+	r.add(operation(accountRoutes, "GET /v1/blocks/{ref}/names", "blockNames", "The organisation of each sender in a block", independentOfPin), h.blockNames)
 }
 
 // organisationSystemAccount returns the system account at the tip of a chain with organisations.

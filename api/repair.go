@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -17,12 +18,15 @@ func unavailable(code, why string) *problem {
 }
 
 // cannotAnswer returns a problem for an operation that depends on the chain, while the node fetches that
-// again, or after it has found a wrong row in a quick copy. An empty list, an old tip or a used nonce would
-// be a wrong answer. Otherwise it returns nil.
+// again or lacks its pinned block, or after it has found a wrong row in a quick copy. An empty list, an old tip or
+// a used nonce would be a wrong answer. Otherwise it returns nil.
 func cannotAnswer(n *node.Node, o *huma.Operation) error {
 	code, why := n.CannotAnswer()
 	if code == "" || has(o, independentOfChain) {
 		return nil
+	}
+	if code == problems.PinMissing {
+		return cannotConfirm(n, o, why)
 	}
 	mark := n.Store().Unverified()
 	if code != "store_wrong" || mark == nil {
@@ -32,6 +36,18 @@ func cannotAnswer(n *node.Node, o *huma.Operation) error {
 		return nil
 	}
 	return unavailable("store_damaged", fmt.Sprintf("the node's store is a damaged quick copy, which its operator has to replace (%s)", mark.Fault))
+}
+
+// cannotConfirm is cannotAnswer for a node that lacks its pinned block. A new node does at first, so the problem also says
+// that the node is behind, for which clients know how to wait.
+func cannotConfirm(n *node.Node, o *huma.Operation, why string) error {
+	if has(o, independentOfPin) {
+		return nil
+	}
+	p := newProblem(http.StatusServiceUnavailable, "the node confirms nothing, because it is %s", why).withCode(problems.PinMissing)
+	p.RetryAfter = retryAfter
+	p.BehindCode, p.Behind = n.KnownBehind()
+	return p
 }
 
 // cannotDeny returns a problem while the node must not answer that something does not exist, because its

@@ -21,6 +21,9 @@ const (
 	// neededForExport marks an operation that returns blocks or decisions, which an import verifies. Those are
 	// the way to save the chain of a store with wrong accounts or indexes.
 	neededForExport
+	// independentOfPin marks an operation that goes on while the node lacks its pinned block, because it confirms no
+	// transaction, or waits for that block by itself.
+	independentOfPin
 	// showsView gives an answer the headers of a view, although it is independent of the chain.
 	showsView
 	// showsRefusal marks an operation whose handler may set chainview.RefusedHeader.

@@ -120,7 +120,7 @@ func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) e
 	if err != nil {
 		return err
 	}
-	return writeGenesis(fs, dir, rules)
+	return beginChain(fs, dir, rules)
 }
 
 // forgetFormerOwner empties the validators and nominations of a member whose list gets another owner, because
@@ -167,6 +167,9 @@ func (s *settings) loadTrust() error {
 // replaceTrust lets the user's trusted block replace that of an invitation, which may be on a chain
 // that the group has abandoned.
 func (s *settings) replaceTrust() error {
+	if s.Params.Validators == nil { // The file would be that of the chain which is to replace a trial.
+		return nil
+	}
 	text, err := readFile(s.FS, s.path(trustFile), maxSecretBytes)
 	if err != nil || string(bytes.TrimSpace(text)) == s.Trust.String() {
 		return nil

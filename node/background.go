@@ -50,7 +50,7 @@ func (n *Node) startMaintenance(ctx context.Context, g *errgroup.Group, clock *c
 	g.Go(func() error { n.key.Watch(ctx, n.signerChanged); return nil })
 	g.Go(func() error { n.runPolicy(ctx, clock); return nil })
 	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
-	g.Go(func() error { n.logPinWait(ctx); return nil })
+	g.Go(func() error { n.logPin(ctx); return nil })
 	g.Go(func() error { return n.monitorDisk(ctx, time.Second, func(string) { n.policy.update() }) })
 	g.Go(func() error { n.usage.run(ctx, n); return nil })
 	g.Go(func() error { n.watchTrial(ctx); return nil })

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
 
@@ -25,7 +26,8 @@ func newRollCall(n *Node) *rollcall.Caller {
 // strings. A node that is behind cannot say that a record is current, or that there is none. Call
 // Behind before you read what it has to hold for.
 //
-// The codes are writes_paused, catching_up, store_wrong, rule_panicked, needs_upgrade, awaits_trust, conflict, and those of CutOff.
+// The codes are writes_paused, catching_up, store_wrong, rule_panicked, needs_upgrade, awaits_trust, conflict, and those of CutOff
+// except pin_split.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds. A node whose ledger has ended asks nobody.
@@ -44,7 +46,8 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 // bootstrap entries nor other validators, and is the only validator, remembers no peer or has
 // Config.MineAlone. The code is remembered_unreachable if only remembered peers are missing, and otherwise
 // no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
-// of the validators. Programs without a chain do not count as peers here.
+// of the validators, and with pin_split if they all claim more work without its pinned block. Programs without a chain
+// do not count as peers here.
 func (n *Node) CutOff() (code, why string) {
 	if n.net == nil || n.hasEnded() { // A stopped directory has no network, and an ended ledger needs none.
 		return "", ""
@@ -54,6 +57,8 @@ func (n *Node) CutOff() (code, why string) {
 	switch {
 	case len(peers) > 0 && hasOtherValidators && isStalledWith(n, validators, peers):
 		return "no_quorum", "its blocks do not become final, and it is connected to too few validators"
+	case len(peers) > 0 && len(n.RefusedByPin()) == len(peers):
+		return condition.PinSplit.Row().Code, "all its peers follow a chain without its pinned block"
 	case len(peers) > 0:
 	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
 		return "no_peers", n.noNodesText()

@@ -74,8 +74,11 @@ type Config struct {
 
 	// Trust is the hash of a final block, or zero. The node follows only a chain that has this
 	// block, so that keys of former validators cannot mislead it (protocol §12.7). On a chain without validators, it
-	// may be any block, and the node refuses each branch that lacks it, however much work that has.
+	// may be any block, and the node refuses each branch that lacks it, however much work that has. The data
+	// directory keeps such a pin once the node has reached it, and zero then stands for that block.
 	Trust chain.Hash
+	// Unpin removes the pin that the data directory has kept. It needs a chain without validators, and a zero Trust.
+	Unpin bool
 
 	// CheckHeader, CheckLink and CheckTransaction add your own rules to the validator, on a mined chain of your own that
 	// has no validators. An error refuses the block or transaction under the rule "own". height is that of the

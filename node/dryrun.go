@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -19,11 +20,14 @@ import (
 // DryRun does what Open does, on a disk that discards all writes, and closes the node again. It returns
 // a failed check for each cause for which Open would fail, or that needs an operator. Their names are
 // "settings", "store", "files" and those of Warnings. Each warning that Open would log is a passed check "log",
-// and so is the removal of the node's organisation.
+// and so is the removal of the node's organisation. The passed checks "pin" and "reorg" name the pin and a recent deep reorg.
 func DryRun(cfg Config) (checks []Check) {
 	log := &warningLog{}
 	cfg.Logger = slog.New(log)
 	s, err := validate(cfg)
+	if err == nil {
+		err = s.checkUnpin()
+	}
 	if err != nil {
 		return []Check{failed("settings", "", "%s", err)}
 	}
@@ -54,7 +58,27 @@ func DryRun(cfg Config) (checks []Check) {
 		const fix = "leave this node stopped if its organisation has left; its chain and its receipts remain valid"
 		checks = append(checks, Check{Name: "log", OK: true, Code: problems.Removed, Detail: why, Fix: fix})
 	}
+	checks = append(checks, n.checkPin()...)
+	for _, c := range checksOf(n.deepReorgNotes()) {
+		c.OK = true
+		checks = append(checks, c)
+	}
 	return append(append(checks, n.Warnings()...), log.taken()...)
+}
+
+// checkPin finds the pin with which the node would start, which a read-only directory ignores.
+func (d *Directory) checkPin() []Check {
+	if d.cfg.Params.Validators != nil {
+		return nil
+	}
+	var err error
+	if d.pin, err = d.cfg.choosePin(); err != nil {
+		return []Check{failed("files", "", "%s", err)}
+	}
+	if d.pin == (chain.Hash{}) {
+		return nil
+	}
+	return []Check{passed("pin", "the node will follow only chains with the pinned block %s", d.pin)}
 }
 
 func passed(name, format string, args ...any) Check {

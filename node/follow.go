@@ -37,7 +37,7 @@ const runWait = time.Minute
 // Unless you leave the loop, it ends with an error. That is the error of ctx or [ErrClosed] at a normal end, and any
 // other one is a failure.
 //
-// Follow waits while the running node repairs a damaged store. If the node lacks the cursor's block, as it may after a
+// Follow waits while the node lacks its pinned block, and while the running node repairs a damaged store. If the node lacks the cursor's block, as it may after a
 // rollback or a restore, Follow also waits while the node is catching up or has reached none of [Config.Bootstrap], for
 // a minute if it only remembers peers, and otherwise for a few seconds. The error then matches [ledger.ErrUnknownCursor].
 func (n *Node) Follow(ctx context.Context, after chain.Cursor) iter.Seq2[chain.Step, error] {
@@ -64,6 +64,9 @@ func (n *Node) awaitStep(ctx context.Context, at chain.Cursor) (chain.Step, erro
 	for {
 		changed := n.ledger.Changed() // This comes before the read, so that no change is missed.
 		if err := n.normalEnd(ctx); err != nil {
+			return chain.Step{}, err
+		}
+		if err := n.AwaitPin(ctx); err != nil {
 			return chain.Step{}, err
 		}
 		steps, _, err := n.ledger.Since(at, 1) // A block may have 8 MiB.

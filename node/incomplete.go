@@ -207,7 +207,7 @@ func (c *catchUp) noteOfBlocks(n *Node) catchUpNote {
 	if voted := n.voted.Load(); voted != nil && n.lacksVotedBlock() != "" {
 		return catchUpNote{Height: voted.Height}
 	}
-	if n.awaitsTrusted() != "" && n.Refetching() == "" {
+	if (n.awaitsTrusted() != "" || n.ledger.LacksPin()) && n.Refetching() == "" {
 		return catchUpNote{Height: n.reached() + 1}
 	}
 	return catchUpNote{}

@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/p2p"
+	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 // A store that does not open cannot be repaired in place. The node sets it aside and fetches the chain
@@ -97,8 +98,12 @@ func (n *Node) hasAllFinalBlocks(ctx context.Context, aside *store.Aside) bool {
 func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	tip := n.ledger.Tip()
 	if aside.Tip.Height == 0 { // only peers can tell how far that is
-		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return p.Kind != p2p.KindNode })
-		if len(peers) == 0 || slices.ContainsFunc(peers, func(p p2p.Peer) bool { return p.Head.Tip.Height > tip.Tip.Height }) {
+		refused := n.RefusedByPin()
+		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool {
+			return p.Kind != p2p.KindNode || slices.ContainsFunc(refused, func(r chainsync.Peer) bool { return r.ID == p.ID })
+		})
+		hasMore := func(p p2p.Peer) bool { return p.Head.Tip.Height > tip.Tip.Height && p.Head.Work.Cmp(tip.Work) > 0 }
+		if len(peers) == 0 || slices.ContainsFunc(peers, hasMore) {
 			return false
 		}
 	}
@@ -109,10 +114,18 @@ func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 // finishRefetch waits until the node has caught up. It deletes the damaged chain only if the new one has
 // all of it.
 func (n *Node) finishRefetch(ctx context.Context) error {
-	aside := n.repairs.aside.Load()
-	if aside == nil {
+	if n.repairs.aside.Load() == nil {
 		return nil
 	}
+	if n.ledger.LacksPin() {
+		if n.AwaitPin(ctx) != nil {
+			return nil
+		}
+		if err := n.loadAside(); err != nil { // A new pin has made the damaged store's tip void.
+			return err
+		}
+	}
+	aside := n.repairs.aside.Load()
 	for changed := n.ledger.Changed(); !n.hasRefetched(ctx, aside); changed = n.ledger.Changed() {
 		select {
 		case <-ctx.Done():

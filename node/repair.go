@@ -55,6 +55,9 @@ func (r *repairs) run(ctx context.Context) error {
 		}
 		r.done.Add(1)
 		n.log.Warn("store repaired", "took", time.Since(began).Round(time.Millisecond), "hint", "check the disk, which has lost or changed data")
+		if err := n.ledger.AdoptPin(); err != nil { // The damage may have kept the ledger from the pinned branch.
+			n.log.Error("cannot move to the trusted block", "error", err)
+		}
 	}
 	return nil
 }

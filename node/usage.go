@@ -71,7 +71,18 @@ func (n *Node) Notes() []Check {
 		return checksOf(full)
 	}
 	disk := health.Notes(&health.Facts{Params: n.cfg.Params, Disk: n.diskFacts()})
-	return checksOf(slices.Concat(disk, health.OwnHashLimit(n.ownHashLimit()), full))
+	return checksOf(slices.Concat(disk, health.OwnHashLimit(n.ownHashLimit()), full, n.deepReorgNotes()))
+}
+
+// deepReorgNotes returns a note for an hour after a reorg that may have reverted settled transactions.
+func (n *Node) deepReorgNotes() []health.Check {
+	r := n.ledger.RecentDeepReorg()
+	if r == nil {
+		return nil
+	}
+	pinned, _ := n.ledger.Pin()
+	mayPin := n.pin == chain.Hash{} || 0 < pinned.Height && pinned.Height <= r.Fork.Height
+	return []health.Check{health.DeepReorg(r.Fork, r.Old, n.cfg.Now().Sub(r.At), mayPin)}
 }
 
 // usageWatch has the last samples of the chain. It is safe for concurrent use.

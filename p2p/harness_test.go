@@ -406,6 +406,8 @@ func (m *memory) TakeUnblocked() (reverted, others []*chain.Transaction) { retur
 
 func (m *memory) Required() chain.Cursor { return chain.Cursor{} }
 
+func (m *memory) Pin() (chain.Cursor, bool) { return chain.Cursor{}, false }
+
 func (*memory) NoteProvedWork(*chain.RulePanicError, chain.Work) {}
 
 func (m *memory) RulesVersion() uint64 { return chain.SlotRules }

@@ -140,6 +140,9 @@ type BlockInfo struct {
 	Best       bool          `json:"best" doc:"on the best chain"`
 }
 
+// MaxForksAboveTip is the number of heights above the tip at which the result of [Client.Forks] ends.
+const MaxForksAboveTip = 1000
+
 // Forks returns all known blocks, including side branches, from depth heights below the tip. They
 // are ordered by height; the best chain's comes first. Depth 0 uses the node's default.
 func (c *Client) Forks(ctx context.Context, depth uint64) ([]BlockInfo, error) {

@@ -29,6 +29,7 @@ const (
 	CodeTokenInvalid Code = "token_invalid" // the token for reading is wrong or revoked
 
 	CodeBehind       Code = "behind"        // the node may lack the latest blocks
+	CodePinMissing   Code = "pin_missing"   // the node lacks its pinned block, and confirms nothing until it has that
 	CodeWritesPaused Code = "writes_paused" // the node stores nothing
 	CodeBadProof     Code = "bad_proof"     // the node has sent a receipt or a signature that is not valid
 	CodeDisagreement Code = "disagreement"  // the nodes of a list have different histories, or may have

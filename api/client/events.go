@@ -154,7 +154,7 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // Events returns everything that happens after a block, in order, each block and revert once. The
 // zero cursor starts at the node's tip, and the genesis block's at the beginning. If the
 // connection breaks, Events reconnects and resumes after the last event, until ctx ends. It
-// waits for a node that is behind and lacks the position, and reports that to [Client.OnWarning].
+// waits for a node that lacks its pinned block, or is behind and lacks the position, and reports that to [Client.OnWarning].
 // If it changes to a node that has never had the last blocks of the stream, it reverts up to 1,000 of them.
 //
 // It ends with an error that a new connection would not fix: ctx's, ErrUnknownBranch, a *Problem,
@@ -250,7 +250,7 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 	defer response.Body.Close()
 	if why := response.Header.Get(BehindHeader); why != "" {
 		s.connected = true // if the stream ends before its start, the next connection learns why
-		s.client.warn(Diagnosis{Code: CodeBehind, Detail: fmt.Sprintf("waiting for block %d, which the node may not have yet, because %s", s.at.Height, why)})
+		s.warnOfWait(response.Header.Get(BehindCodeHeader), why)
 	}
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4096), maxEventBytes)
@@ -270,6 +270,17 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		}
 	}
 	return passing(CodeUnreachable, "events of %s: %w", node.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+}
+
+// warnOfWait says why a stream has not begun. The wait for a transaction, which has a bare stream, reports its reasons itself.
+func (s *subscription) warnOfWait(code, why string) {
+	detail := fmt.Sprintf("waiting for block %d, which the node may not have yet, because %s", s.at.Height, why)
+	if code == "awaits_trust" { // The node may have that block, but on a branch that it is going to leave.
+		detail = "the node sends no events yet, because " + why
+	}
+	if !s.bare {
+		s.client.warn(Diagnosis{Code: CodeBehind, Detail: detail})
+	}
 }
 
 // handleUnknownPosition returns why the connection to a node that lacks the stream's position has ended.

@@ -159,7 +159,7 @@ type persistence struct {
 type persistenceKey struct{}
 
 // KeepTrying returns a context whose calls repeat a read while a proxy says that the node is away,
-// for at most limit beyond the proxy's Retry-After. They call report, if not nil, before each pause,
+// for at most limit beyond the proxy's Retry-After, or while the node lacks its pinned block. They call report, if not nil, before each pause,
 // and may do so concurrently.
 //
 // Use it for the reads before and after a wait. The calls that wait do not need it.
@@ -167,21 +167,25 @@ func KeepTrying(ctx context.Context, limit time.Duration, report func(error)) co
 	return context.WithValue(ctx, persistenceKey{}, persistence{limit: limit, report: report})
 }
 
-// repeat calls try until it succeeds, or until a proxy's answer is no longer worth another try.
+// repeat calls try until it succeeds, or until the answer of a proxy, or of a node without its pin, is no longer worth another try.
 func (c *Client) repeat(ctx context.Context, method string, try func() error) error {
 	p, _ := ctx.Value(persistenceKey{}).(persistence)
 	began := time.Now()
 	for pause := minPause; ; pause = min(2*pause, pollInterval) {
 		err := try()
 		away := awayOf(err)
-		if away == nil {
+		wait, limit := pause, p.limit
+		switch {
+		case away != nil:
+			wait = max(pause, time.Until(away.until)) + rand.N(min(pause, 4*minPause)) // concurrent requests spread out
+			limit = c.patience(p, method, away, began)
+		case CodeOf(err) != CodePinMissing:
 			return err
 		}
-		wait := max(pause, time.Until(away.until)) + rand.N(min(pause, 4*minPause)) // concurrent requests spread out
-		if time.Since(began)+wait > c.patience(p, method, away, began) {
+		if time.Since(began)+wait > limit {
 			return err
 		}
-		if p.report != nil && away.status != http.StatusTooManyRequests {
+		if isThrottled := away != nil && away.status == http.StatusTooManyRequests; p.report != nil && !isThrottled {
 			p.report(err)
 		}
 		if !sleep(ctx, c.boundPause(wait)) {

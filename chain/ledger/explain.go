@@ -29,6 +29,9 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 	early := false
 	results, err := l.rules.ExplainBlock(raw, func(h *chain.Header) (parent chain.State, accounts chain.Accounts, err error) {
 		early = l.verifier.checkClock(h) != nil
+		if err := e.checkNear(h.PrevHash); err != nil {
+			return parent, nil, err
+		}
 		if parent, err = l.verifier.storedState(h.PrevHash); err != nil {
 			return parent, nil, err
 		}
@@ -69,6 +72,21 @@ func areAllOK(results []chain.RuleResult) bool {
 
 // explainer finds the accounts on which Explain runs the rules.
 type explainer struct{ ledger *Ledger }
+
+// checkNear refuses a block of a long side branch without walking down all of it, as the other steps would.
+func (e explainer) checkNear(hash chain.Hash) error {
+	for range maxUnwound + 1 {
+		info, err := e.ledger.store.BlockInfo(hash)
+		if err != nil {
+			return nil // storedState reports it
+		}
+		if on, err := e.ledger.store.OnBestChain(info.Header.Cursor()); on || err != nil {
+			return err
+		}
+		hash = info.Header.PrevHash
+	}
+	return fmt.Errorf("%w: its parent is more than %d blocks from the tip of the best chain: want at most %[2]d", chain.ErrPolicy, maxUnwound)
+}
 
 // accountsAfter returns the accounts after a block that is not far from the best chain. With
 // mu held.

@@ -139,8 +139,8 @@ func (f *FutureBlocks) revertBatch() (more bool, err error) {
 		return false, err
 	}
 	old := f.ledger.Tip().Tip
-	kept, _ := f.ledger.irreversible()
-	lowest := max(due.Height, kept.Height)
+	pinned, _ := f.ledger.Pin()
+	lowest := max(due.Height, f.ledger.Final().Height, pinned.Height)
 	if old.Height <= lowest {
 		return false, nil
 	}

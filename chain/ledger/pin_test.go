@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -52,8 +53,8 @@ func TestLedgerOpensOnTheBestChainWithItsPin(t *testing.T) {
 		w := forkedWorld(t, "a", "b", "c", "d", "m", "v", "w", "x", "y")
 		w.pin(pin)
 		w.requireBest(want)
-		if w.ledger.LacksPin() || w.ledger.Required() != w.blocks[pin].Cursor() {
-			t.Errorf("want %s as the required block, got %v", pin, w.ledger.Required())
+		if got, isMissing := w.ledger.Pin(); isMissing || got != w.blocks[pin].Cursor() || w.ledger.Required() != (chain.Cursor{}) {
+			t.Errorf("want %s as the pin, and no block required by finality, got %v and %v", pin, got, w.ledger.Required())
 		}
 	}
 }
@@ -142,5 +143,91 @@ func TestReadOnlyLedgerIgnoresThePin(t *testing.T) {
 	l, err := ledger.Open(st, w.rules, ledger.Config{Pin: w.blocks["x"].Hash})
 	if err != nil || l.Tip().Tip.Hash != w.blocks["b"].Hash {
 		t.Errorf("want the stored tip, got %v", err)
+	}
+}
+
+// line grows a branch of empty blocks, and returns their names.
+func (w *world) line(prefix, parent string, length int) (names []string) {
+	for i := range length {
+		names = append(names, fmt.Sprint(prefix, i))
+		w.grow(names[i], parent)
+		parent = names[i]
+	}
+	return names
+}
+
+func (w *world) mustFetchAtOnce(names ...string) {
+	w.t.Helper()
+	if _, err := w.fetch(names...); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestPinnedBlockIsTakenFromGossipHoweverDeepItLies(t *testing.T) {
+	w := newWorld(t)
+	w.mustFetchAtOnce(w.line("rival", "g", 20)...)
+	w.grow("pinned", "g")
+	w.grow("other", "g")
+	w.pin("pinned")
+	if err := w.gossip("other"); !errors.Is(err, ledger.ErrLacksPin) {
+		t.Errorf("want another block refused, got %v", err)
+	}
+	if err := w.gossip("pinned"); err != nil {
+		t.Fatal(err)
+	}
+	w.requireBest("g pinned")
+}
+
+func TestLedgerWithoutItsPinTakesNoTransactions(t *testing.T) {
+	w := forkedWorld(t, "a")
+	w.pin("b")
+	tx := w.pay("alice", "bob", 0, 1)
+	src := chain.Source{Origin: chain.FromGossip}
+	if err := w.submit(src, tx); !errors.Is(err, ledger.ErrLacksPin) {
+		t.Errorf("want a refusal, got %v", err)
+	}
+	w.mustFetch("b")
+	if err := w.submit(src, tx); err != nil {
+		t.Errorf("with the pin: %v", err)
+	}
+}
+
+func TestPinIsReportedOnceAndBeforeItCounts(t *testing.T) {
+	w := forkedWorld(t, "a", "v", "w")
+	var seen []string
+	w.reopenWith(ledger.Config{Pin: w.blocks["b"].Hash, OnPinReached: func() {
+		seen = append(seen, fmt.Sprint(w.names[w.ledger.Tip().Tip.Hash], " ", w.ledger.LacksPin()))
+	}})
+	w.mustFetch("b", "c")
+	if len(seen) != 1 || seen[0] != "b true" {
+		t.Errorf("want one call, on the pinned branch and while the pin counts as missing, got %q", seen)
+	}
+}
+
+func TestPinJudgesEachBlockOfALongSideBranchAlike(t *testing.T) {
+	for fork, isRefused := range map[string]bool{"g": true, "best0": false, "best9": false} {
+		w := newWorld(t)
+		w.mustFetchAtOnce(w.line("best", "g", 320)...)
+		side := w.line("side", fork, 300)
+		w.mustFetchAtOnce(side...)
+		w.pin("best0")
+		for i, parent := range []int{299, 299, 200, 127, 5, 0} {
+			child := fmt.Sprint("child", i)
+			w.grow(child, side[parent])
+			if _, err := w.fetch(child); errors.Is(err, chain.ErrPolicy) != isRefused || !isRefused && err != nil {
+				t.Errorf("a child of block %d of the branch from %s: %v", parent, fork, err)
+			}
+		}
+	}
+}
+
+func TestBlockOfALongSideBranchIsNotExplained(t *testing.T) {
+	w := newWorld(t)
+	w.mustFetchAtOnce(w.line("best", "g", 110)...)
+	side := w.line("side", "g", 105)
+	w.mustFetchAtOnce(side...)
+	_, err := w.ledger.Explain(w.grow("child", side[104]).Raw())
+	if !errors.Is(err, chain.ErrPolicy) || !strings.Contains(err.Error(), "more than 100 blocks") {
+		t.Errorf("want a refusal before the fork is found, got %v", err)
 	}
 }

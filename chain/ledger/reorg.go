@@ -52,8 +52,8 @@ func (l *Ledger) accountsAfter(to chain.Cursor, staged []stagedBlock) (*overlay,
 // keptSideDiffs is for how many blocks of side branches the ledger remembers what they have changed.
 const keptSideDiffs = 32
 
-// deepReorg is the number of reverted and applied blocks above which a reorg gets a warning.
-const deepReorg = 10_000
+// veryDeepReorg is the number of reverted and applied blocks above which a reorg is announced before it begins.
+const veryDeepReorg = 10_000
 
 // prepareSwitch returns the changes that lead from the tip to another block, stored or staged. The caller commits them, and
 // calls done afterwards. The ledger does nothing else meanwhile, which can take minutes, so a very deep reorg is announced,
@@ -65,7 +65,7 @@ func (l *Ledger) prepareSwitch(origin chain.Origin, to chain.Cursor, staged []st
 		return batch, done, err
 	}
 	reverts := l.Tip().Tip.Height - fork.Height
-	isDeep := reverts > 0 && reverts+uint64(len(branch)) > deepReorg
+	isDeep := reverts > 0 && reverts+uint64(len(branch)) > veryDeepReorg
 	if isDeep && origin != chain.FromImport {
 		l.log.Warn("beginning a very deep reorg, which may take minutes and much memory", "reverts", reverts, "applies", len(branch),
 			"fix", "if the node cannot finish, stop it, move only its chain directory away and restart it, which abandons the transactions of the old branch")

@@ -115,6 +115,15 @@ func (d *database) forgetAsideBlocks(r chain.Recovery) error {
 	return errors.Join(datadir.Replace(d.fs, d.fs.PathJoin(aside, finalName), nil), datadir.Replace(d.fs, d.fs.PathJoin(aside, lastTipName), nil))
 }
 
+// ForgetAsideTip lets a repair end without the tip of the chain that was set aside, if there is one. A new pin may rule that tip out.
+func (l *Lock) ForgetAsideTip() error {
+	aside, err := l.Aside()
+	if aside == nil || err != nil {
+		return err
+	}
+	return datadir.Replace(l.fs, l.fs.PathJoin(aside.Dir, lastTipName), nil)
+}
+
 // EndAside notes that the new store has caught up. It deletes nothing, and returns where the damaged
 // chain is now.
 func (l *Lock) EndAside() (dir string, err error) {

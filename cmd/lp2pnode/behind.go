@@ -20,6 +20,35 @@ func waitWhileBehind(ctx context.Context) context.Context {
 	return client.WaitWhileBehind(ctx, behindWait)
 }
 
+// awaitPin waits while the node lacks its pinned block, as a new one does at first, and returns what is left of a timeout,
+// where 0 is none. It leaves all other errors to the command's next request.
+func (c *cli) awaitPin(ctx context.Context, node *client.Client, timeout time.Duration) (left time.Duration, err error) {
+	once := client.WaitWhileBehind(client.KeepTrying(ctx, 0, nil), 0)
+	began := time.Now()
+	for hasWaited := false; ; hasWaited = true {
+		_, err := node.Pool(once, 0, 0)
+		left = timeout
+		if hasWaited && timeout > 0 {
+			left = max(timeout-time.Since(began), time.Nanosecond)
+		}
+		switch {
+		case client.CodeOf(err) != client.CodePinMissing:
+			return left, nil
+		case !hasWaited:
+			c.progress("").note(delayText(err))
+		case left == time.Nanosecond:
+			return 0, fmt.Errorf("the node at %s still lacks its pinned block after %s", node.Redacted(), timeout)
+		}
+		select {
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-time.After(pinPollInterval):
+		}
+	}
+}
+
+const pinPollInterval = 200 * time.Millisecond
+
 // errMayLack is wrapped by the errors of notYet.
 var errMayLack = errors.New("may not have")
 

@@ -21,8 +21,8 @@ import (
 // locatingSettings decide which data directory a command uses, so the file in that directory has no say in them.
 var locatingSettings = []string{"data-dir", "ephemeral", "genesis"}
 
-// storeSettings say how much memory and disk the store may use, also while no node runs.
-var storeSettings = []string{"profile", "cache-mib", "min-free-mib"}
+// storeSettings say how much memory and disk the store may use, and which branch it has to follow, also while no node runs.
+var storeSettings = []string{"profile", "cache-mib", "min-free-mib", "trust"}
 
 // readsSettingsIn reports whether the command reads the whole settings file of its data directory. Other commands take
 // what they need with applyDirectorySettings.

@@ -24,7 +24,12 @@ type forkReport struct {
 	miners peernames.Names
 
 	hasValidators bool
+	pin           *client.Pin    // nil unless the node has reached one
+	earlier       []client.Reorg // the deep ones before Reorgs, on a mined chain
 }
+
+// searchedReorgs is how many of the latest reorgs are searched for deep ones.
+const searchedReorgs = 100
 
 func newForks(c *cli) *cobra.Command {
 	var depth uint64
@@ -40,7 +45,10 @@ which is called a reorg. On a chain with validators, a finalized block counts mo
 In a reorg, the node reverts the blocks of the old branch. Their transactions return to the mempool,
 unless the new branch has them or conflicts with them, as in a double spend. The command says what
 has become of them, and names those that are lost. For a lost payment, it shows the amount, both
-parties and the text.`,
+parties and the text.
+
+On a mined chain, it also shows the old tip of each reorg, whose hash you can pin with --trust to
+undo that reorg. It lists the last ten reorgs, and the deep ones among the last hundred.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
 	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
@@ -67,8 +75,27 @@ func (r *forkReport) askStatus(ctx context.Context, c *cli, node *client.Client)
 	if status.Final != nil {
 		r.final, r.hasValidators = *status.Final, true
 	}
+	if status.Pin != nil && !status.Pin.Missing {
+		r.pin = status.Pin
+	}
 	r.miners = c.askNames(ctx, node, status)
-	return nil
+	if r.hasValidators || len(r.Reorgs) == 0 || r.Reorgs[len(r.Reorgs)-1].Number == 0 {
+		return nil
+	}
+	oldest := r.Reorgs[len(r.Reorgs)-1].Number
+	all, err := node.Reorgs(ctx, searchedReorgs)
+	r.earlier = slices.DeleteFunc(all, func(e client.Reorg) bool { return e.Number >= oldest || e.Old.Length < client.SettledConfirmations })
+	return err
+}
+
+// tip returns the last block of the best chain.
+func (r *forkReport) tip() (tip client.BlockInfo) {
+	for _, b := range r.Blocks {
+		if b.Best {
+			tip = b
+		}
+	}
+	return tip
 }
 
 func printForks(out *printer, r *forkReport) {
@@ -76,6 +103,7 @@ func printForks(out *printer, r *forkReport) {
 		return
 	}
 	sides := sideBranches(r.Blocks)
+	tip := r.tip()
 	low, high := r.Blocks[0].Height, r.Blocks[len(r.Blocks)-1].Height
 	if len(sides) == 0 {
 		out.printf("No side branches: blocks %d to %d are one line.\n", low, high)
@@ -89,39 +117,60 @@ func printForks(out *printer, r *forkReport) {
 		for _, side := range sides {
 			first, last := side[0], side[len(side)-1]
 			beginning, length := fmt.Sprintf("block %d", first.Height-1), count(len(side), "block")
-			if beginsBelow := first.Height == low && first.Parent != r.Blocks[0].Parent; beginsBelow {
+			beginsBelow := first.Height == low && first.Parent != r.Blocks[0].Parent
+			if beginsBelow {
 				beginning += " or earlier"
+			}
+			if mayGoOn := last.Height >= tip.Height+client.MaxForksAboveTip; beginsBelow || mayGoOn {
 				length = "at least " + length
 			}
 			miner := minerName(r.miners, last.Miner) + " " + quotedNote(r.miners, string(last.Miner), last.Data)
 			out.row(beginning, length, last.Hash, ago(first.Seen), strings.TrimSpace(miner))
 		}
 	}
+	printReorgs(out, r)
+}
+
+func printReorgs(out *printer, r *forkReport) {
 	if len(r.Reorgs) == 0 {
 		out.printf("\nNo reorgs: this node has never reverted a block.\n")
 		return
 	}
 	out.printf("\nReorgs, the latest first:\n")
 	for _, e := range r.Reorgs {
-		when := e.At.Local().Format(time.DateTime)
-		why := whySwitched(e.Reorg)
-		if e.Source.Origin == chain.FromFinality && !r.hasValidators {
-			why = "The node switched to the branch with the block of --trust."
-		}
-		what := fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length)
+		r.printReorg(out, e.Reorg, describeReverted(out, e))
+	}
+	if len(r.earlier) > 0 {
+		out.printf("\nEarlier reorgs of %d or more blocks:\n", client.SettledConfirmations)
+	}
+	for _, e := range r.earlier {
+		r.printReorg(out, e, nil)
+	}
+}
+
+// printReorg prints a reorg, followed by the lines about its transactions.
+func (r *forkReport) printReorg(out *printer, e client.Reorg, transactions []string) {
+	when := e.At.Local().Format(time.DateTime)
+	why := whySwitched(e)
+	if e.Source.Origin == chain.FromFinality && !r.hasValidators {
+		why = "The node switched to the branch with the block of --trust."
+	}
+	what := fmt.Sprintf("Both branches start after block %d. The node reverted %s and added %d.", e.Fork.Height, count(e.Old.Length, "block"), e.New.Length)
+	if out.isTerminal() {
+		out.printf("\n")
+		out.row(when, why)
+	} else {
+		out.printf("\n%s  %s\n", when, why)
+	}
+	for _, line := range append([]string{what}, transactions...) {
 		if out.isTerminal() {
-			out.printf("\n")
-			out.row(when, why)
+			out.row("", line)
 		} else {
-			out.printf("\n%s  %s\n", when, why)
+			out.printf("    %s\n", line)
 		}
-		for _, line := range append([]string{what}, describeReverted(out, e)...) {
-			if out.isTerminal() {
-				out.row("", line)
-			} else {
-				out.printf("    %s\n", line)
-			}
-		}
+	}
+	if !r.hasValidators { // This is the hash to pin, which would not fit a terminal beside the time.
+		out.printf("    old tip %s\n", e.Old.Tip.Hash)
 	}
 }
 
@@ -138,16 +187,17 @@ func whySwitched(e client.Reorg) string {
 
 // whyTheBestWins returns a sentence for each reason for which side branches have lost, each with a space before it.
 func (r *forkReport) whyTheBestWins(sides [][]client.BlockInfo) (text string) {
-	var tip client.BlockInfo
-	for _, b := range r.Blocks {
-		if b.Best {
-			tip = b
-		}
+	tip := r.tip()
+	required := r.final.Height
+	ruledOutAll, ruledOutSome := "The validators have finalized the best chain, and finality counts more than work.", "Finality has ruled out %d of them."
+	if r.pin != nil {
+		required = r.pin.Height
+		ruledOutAll, ruledOutSome = "Only the best chain has the pinned block, which counts more than work.", "The pin has ruled out %d of them."
 	}
 	var ruledOut, lighter, equal int
 	isRuledOut := map[chain.Hash]bool{}
 	for _, b := range r.Blocks { // Parents come first.
-		isRuledOut[b.Hash] = !b.Best && (b.Height <= r.final.Height || isRuledOut[b.Parent])
+		isRuledOut[b.Hash] = !b.Best && (b.Height <= required || isRuledOut[b.Parent])
 	}
 	for _, side := range sides {
 		switch work := side[len(side)-1].Work.Cmp(tip.Work); {
@@ -163,7 +213,7 @@ func (r *forkReport) whyTheBestWins(sides [][]client.BlockInfo) (text string) {
 		branches  int
 		all, some string
 	}{
-		{ruledOut, "The validators have finalized the best chain, and finality counts more than work.", "Finality has ruled out %d of them."},
+		{ruledOut, ruledOutAll, ruledOutSome},
 		{lighter, "The best chain has more work.", "The best chain has more work than %d of them."},
 		{equal, "The work is equal, so the node stays on the branch that it had first.", "The best chain has as much work as %d of them, and the node had it first."},
 	} {

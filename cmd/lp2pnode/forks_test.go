@@ -114,7 +114,7 @@ func TestForksSaysWhatHasBecomeOfRevertedTransactions(t *testing.T) {
 		"many in a pipe":          {many, 0, `a30{62} is replaced by another transaction\.$`},
 	} {
 		got := printedAt(row.width, func(out *printer) {
-			printForks(out, &forkReport{Blocks: []client.BlockInfo{{Best: true}}, Reorgs: []payments.Reorg{row.reorg}})
+			printForks(out, &forkReport{Blocks: []client.BlockInfo{{Best: true}}, Reorgs: []payments.Reorg{row.reorg}, hasValidators: true})
 		})
 		if !regexp.MustCompile(row.want).MatchString(strings.Join(strings.Fields(got), " ")) {
 			t.Errorf("%s: want %s, got\n%s", name, row.want, got)

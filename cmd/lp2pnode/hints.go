@@ -175,8 +175,16 @@ const keepTryingLimit = 365 * 24 * time.Hour
 func (c *cli) keepTryingFor(ctx context.Context, limit time.Duration) context.Context {
 	var once sync.Once
 	return client.KeepTrying(ctx, limit, func(err error) {
-		once.Do(func() { c.progress("").note(awayText(err.Error())) })
+		once.Do(func() { c.progress("").note(delayText(err)) })
 	})
+}
+
+// delayText says why a command waits for its node after an error that may pass.
+func delayText(err error) string {
+	if client.CodeOf(err) == client.CodePinMissing {
+		return "waiting: " + problemOf(err).Detail
+	}
+	return awayText(err.Error())
 }
 
 func awayText(why string) string { return "waiting for the node to come back: " + why }

@@ -226,6 +226,7 @@ var chainSettings = []string{"genesis", "trust", "members-only", "record-rate", 
 // of this machine, and overrides those that belong to the present chain.
 func (o *options) switchCommand() func(address string, genesis chain.Hash) string {
 	var flags string
+	var overridesTrust bool
 	if o.configFile != "" {
 		flags = " --config " + shellQuote(o.configFile)
 	}
@@ -233,6 +234,8 @@ func (o *options) switchCommand() func(address string, genesis chain.Hash) strin
 		isOfChain := slices.Contains(chainSettings, row.name)
 		switch v := o.values[row.name]; {
 		case row.name == "bootstrap", row.name == "data-dir", o.ephemeral && v.text == ephemeralAPI:
+		case row.name == "trust":
+			overridesTrust = v.text != "" && (v.source == fromFile || v.source == fromEnvironment)
 		case isOfChain && v.source != fromFlag && v.text != row.def && o.given(row.name):
 			flags += " --" + row.name + "=" + row.def
 		case !isOfChain && (v.source == fromFlag || v.source == fromDirectory): // That file stays behind.
@@ -251,6 +254,9 @@ func (o *options) switchCommand() func(address string, genesis chain.Hash) strin
 		command := "lp2pnode join " + quoteSetting(address)
 		if otherDir != "" {
 			command += " --data-dir " + shellQuote(otherDir+directorySuffix(genesis))
+		}
+		if overridesTrust { // The flag cannot be empty, and none does not suit validators, but every chain contains its genesis block.
+			command += " --trust " + genesis.String()
 		}
 		return command + flags
 	}

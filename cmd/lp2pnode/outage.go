@@ -56,6 +56,8 @@ func (w *outageWatch) run(ctx context.Context, tick <-chan time.Time) {
 		_, err := w.node.Pool(ctx, 0, 0)
 		switch {
 		case ctx.Err() != nil:
+		case client.CodeOf(err) == client.CodePinMissing: // The node is not away, and the command says why it waits.
+			retry = nil
 		case err != nil && client.MayPass(err):
 			if !isReported {
 				w.say(awayText(err.Error()))

@@ -95,7 +95,7 @@ func (o *options) settings() []setting {
 		{"genesis", "FILE", "", "Initialize a new data directory with this genesis file instead of the built-in chain lan.", text(o.setGenesis)},
 		{"predecessor", "GENESIS", "", "Name the genesis file of an earlier ledger, so that the web UI can check the receipts of that ledger. Repeat the flag for each earlier ledger.", field{kindFiles, o.setPredecessors}},
 		{"share-genesis", "", "true", "Hand out the genesis file, so that a new node needs only this node's address. A node never does so if it admits only members, requires a token for reading, or has a chain with organisations.", boolean(&n.ShareGenesis)},
-		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. With validators, get the hash of a recently finalized block from a source that you trust. On a mined chain, it pins any block, and the node refuses every chain without it, however much work that has.", text(o.setTrust)},
+		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. With validators, get the hash of a recently finalized block from a source that you trust. On a mined chain, it pins any block, and the node refuses every chain without it, however much work that has. The node keeps a pin that it has reached, until it reaches another one or you pass --trust none.", text(o.setTrust)},
 		{"name", "NAME", "", "Give the node a name of up to 32 bytes. It is shown to peers, and appears in the node's blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Discover nodes of the same chain on the local network with mDNS.", boolean(&n.MDNS)},
 		{"reach", "", "true", "Use NAT traversal to reach nodes on other networks, and act as a relay for nodes that need one.", boolean(&n.Reach)},
@@ -250,8 +250,17 @@ func (o *options) setGenesis(path string) (err error) {
 const maxNameBytes = 32
 
 func (o *options) setTrust(text string) (err error) {
-	if o.node.Trust = (chain.Hash{}); text != "" {
-		o.node.Trust, err = input.Hash(text)
+	o.node.Trust = chain.Hash{}
+	o.node.Unpin = strings.EqualFold(text, "none")
+	switch {
+	case text == "" && o.values["trust"].source == fromFlag: // An unset variable in a script must not start a node without its pin.
+		return errors.New("it is empty: pass the hash of a block, or none to remove the pin of a mined chain")
+	case text == "" || o.node.Unpin:
+		return nil
+	}
+	o.node.Trust, err = input.Hash(text)
+	if err == nil && o.node.Trust == (chain.Hash{}) {
+		return errors.New("no block has a hash of zeros: pass the hash of a block, or none to remove the pin of a mined chain")
 	}
 	return err
 }

@@ -42,6 +42,12 @@ what has become of it.`,
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
+		if until != "" {
+			var err error
+			if timeout, err = c.awaitPin(ctx, node, timeout); err != nil {
+				return err
+			}
+		}
 		id, err := c.transactionID(ctx, node, args[0])
 		if errors.Is(err, errNoMatch) {
 			id, err = c.lostTransactionID(ctx, node, args[0], err)

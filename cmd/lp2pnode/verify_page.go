@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
@@ -71,10 +70,7 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	if err != nil {
 		return nil, err
 	}
-	last := status.Height - min(status.Height, client.SettledConfirmations-1) // newer blocks may still be reverted
-	if status.Final != nil {
-		last = status.Final.Height
-	}
+	last := status.SettledHeight() // newer blocks may still be reverted
 	known.Genesis, known.From = params.Canonical(), last+1-min(last+1, pageBlocks)
 	headers, err := node.Headers(ctx, known.From, int(last+1-known.From))
 	for _, h := range headers {

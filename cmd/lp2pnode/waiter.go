@@ -20,7 +20,7 @@ type waiter struct {
 	id      chain.Hash
 	arrival time.Duration // in which a transaction that the node does not know may come from another node
 	final   bool          // the user waits for a final block
-	timeout time.Duration // from the node's first answer; 0 is none
+	timeout time.Duration // from the node's first answer, or else from the first check; 0 is none
 	at      string        // the block to which the receipt must lead, or ""
 	flags   string        // that chose the node and the keys, for a suggested command
 	line    *progress
@@ -109,6 +109,11 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 		}
 		cancel(fmt.Errorf("the node at %s %w transaction %s after %s", w.node.Redacted(), errStillUnknown, w.id, w.arrival))
 	}
+	startTimeout := sync.OnceFunc(func() {
+		if w.timeout > 0 {
+			time.AfterFunc(w.timeout, func() { cancel(fmt.Errorf("transaction %s still waits for %s after %s", w.id, goal, w.timeout)) })
+		}
+	})
 	var checker sync.WaitGroup
 	checker.Go(func() {
 		for {
@@ -117,6 +122,7 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 				return
 			case <-time.After(checkInterval):
 				w.warn(waiting)
+				startTimeout() // A node that is repairing its store answers only with errors.
 			}
 		}
 	})
@@ -135,9 +141,7 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 			return
 		}
 		w.warn(waiting)
-		if w.timeout > 0 { // the first of these timers counts
-			time.AfterFunc(w.timeout, func() { cancel(fmt.Errorf("transaction %s still waits for %s after %s", w.id, goal, w.timeout)) })
-		}
+		startTimeout()
 	})
 	cancel(err)
 	checker.Wait()
@@ -205,10 +209,13 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 	return stalled
 }
 
-// damageOf returns a reason to wait while the node repairs its store. status may be nil.
+// damageOf returns a reason to wait while the node repairs its store, or lacks its pinned block. status may be nil.
 func damageOf(status *client.Status) []client.Diagnosis {
 	if status != nil {
 		for _, p := range status.Problems {
+			if p.Code == string(client.CodePinMissing) {
+				return []client.Diagnosis{{Code: client.Code(p.Code), Detail: "the node confirms nothing, because it is " + p.Detail}}
+			}
 			if p.Code == "store_wrong" {
 				return []client.Diagnosis{{Code: client.Code(p.Code), Detail: "the node's store is a damaged quick copy, so this is waiting until its operator replaces it", Fix: "see lp2pnode doctor, or use another node"}}
 			}

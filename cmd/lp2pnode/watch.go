@@ -34,6 +34,9 @@ connection is lost, it says so, reconnects and continues where it left off.`,
 		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
 		if cmd.Flags().Changed("from-height") {
+			if _, err := c.awaitPin(ctx, node, 0); err != nil { // Until then, that height may be on the refused branch.
+				return err
+			}
 			parent, err := findBlock(waitWhileBehind(ctx), node, strconv.FormatUint(max(from, 1)-1, 10))
 			if err != nil {
 				return err

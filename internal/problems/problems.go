@@ -58,3 +58,6 @@ const MayBeFull = "if lp2pnode doctor on that node says that it is full, raise i
 
 // WrongPort is the advice for an address of the user at which a program answers that does not speak libp2p.
 const WrongPort = "use one of the addresses that lp2pnode status shows on that node; the default p2p port is 9470"
+
+// PinMissing is the code of a node that does not have the block that --trust pins on a mined chain.
+const PinMissing = "pin_missing"

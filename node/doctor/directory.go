@@ -47,6 +47,10 @@ func (c *checker) checkDirectory(ctx context.Context) (results []Result) {
 		switch {
 		case found.Code == problems.Removed: // The checks of the peers report it.
 			c.storedRemoval = &found
+		case found.Name == "pin":
+			results = append(results, ok("%s", found.Detail))
+		case found.Name == "reorg":
+			results = append(results, Result{OK: true, Note: true, Found: found.Detail, Fix: found.Fix, Code: found.Code})
 		case found.OK:
 			results = append(results, note("the start will warn: %s", strings.Join(strings.Fields(found.Detail), " ")))
 		case found.Name != "store" || !storeFails:

@@ -48,6 +48,7 @@ func scenes() []scene {
 		of("absent remembered peer", playAbsentRememberedPeer, condition.RememberedUnreachable),
 		of("peer in another network", playPeerInAnotherNetwork, condition.Unreachable),
 		of("peer with more work", playPeerWithMoreWork, condition.CatchingUp),
+		of("pin", playPin, condition.LacksPin, condition.PinSplit),
 		of("slow link", playSlowLink, condition.SlowLink),
 		of("wrong clock", playWrongClock, condition.ClockWrong, condition.FutureTip),
 		of("copied key", playCopiedKey, condition.DuplicateKey, condition.KeyCopied),
@@ -465,6 +466,28 @@ func playRemovedOrganisation(w *witness) {
 	time.Sleep(10 * time.Second)
 	w.sees(north, condition.MemberRemains)
 	w.sees(south, condition.Removed)
+}
+
+// A node first waits for a mistyped pin, and then pins a block that its peer has left behind.
+func playPin(w *witness) {
+	s := newMinedChain(w, 2)
+	rival, n := s.Nodes[0], s.Nodes[1]
+	s.Partition([]int{0}, []int{1})
+	s.start(rival, n)
+	pin := s.Mine(n, 1).Hash
+	s.Mine(rival, 1)
+	s.Mine(rival, 1)
+	for _, step := range []struct {
+		trust chain.Hash
+		cause condition.Cause
+	}{{chain.Hash{1}, condition.LacksPin}, {pin, condition.PinSplit}} {
+		s.Leave(n)
+		s.Heal()
+		n.configure = func(cfg *node.Config) { cfg.Trust = step.trust }
+		s.Restart(n)
+		time.Sleep(10 * time.Second)
+		w.sees(n, step.cause)
+	}
 }
 
 func playUnknownTrustedBlock(w *witness) {

@@ -101,7 +101,10 @@ func (n *Node) checkWork() error {
 		}
 		return nil
 	}
-	final, abandoned := n.Ledger().Final(), map[chain.Hash]bool{}
+	final, abandoned := n.Ledger().Final().Cursor, map[chain.Hash]bool{}
+	if pin, _ := n.Ledger().Pin(); pin.Height > 0 {
+		final = pin
+	}
 	for height := final.Height; ; height++ {
 		blocks, err := n.Ledger().Store().At(height)
 		if err != nil {

@@ -60,7 +60,10 @@ func (s *pinScene) restartPinned(n *Node, pin chain.Hash, knows ...*Node) {
 	if n.Node != nil {
 		s.Leave(n)
 	}
-	n.configure = func(cfg *node.Config) { cfg.Trust = pin }
+	n.configure = func(cfg *node.Config) {
+		cfg.Trust = pin
+		cfg.Unpin = pin == chain.Hash{}
+	}
 	n.entries = addrsOf(knows)
 	for _, b := range s.Bad {
 		n.entries = append(n.entries, b.Addr())
@@ -74,7 +77,7 @@ func (s *pinScene) isolate(n *Node) { s.Partition([]int{n.Index, s.rival.Index})
 func (s *pinScene) requireWaiting(n *Node, height uint64) {
 	s.t.Helper()
 	code, why := n.Node.NotSynced()
-	if got := n.Ledger().Tip().Tip.Height; got != height || code != "awaits_trust" || !strings.Contains(why, "check the hash") {
+	if got := n.Ledger().Tip().Tip.Height; got != height || code != "pin_missing" || !strings.Contains(why, "check the hash") {
 		s.t.Fatalf("%s: want it to wait at height %d, got height %d, %s: %s", n, height, got, code, why)
 	}
 }
@@ -136,37 +139,19 @@ func TestNewPinnedNodeWaitsForThePinnedBranch(t *testing.T) {
 	})
 }
 
-func TestNodeOnTheWrongBranchReachesThePinAfterARollback(t *testing.T) {
-	withBranches(t, nil, func(t *testing.T, s *pinScene) {
+func TestNodeOnTheWrongBranchReachesThePinByItself(t *testing.T) {
+	withBranches(t, nil, func(_ *testing.T, s *pinScene) {
 		n := s.addNode()
 		s.isolate(n)
 		s.restartPinned(n, chain.Hash{}, s.rival)
 		s.requireSameTip(n, s.rival)
-		height := n.Ledger().Tip().Tip.Height
 		s.restartPinned(n, s.pin, s.rival, s.honest)
 		s.Heal()
-		s.grow(s.rival, 1, 20*time.Second)
-		time.Sleep(20 * time.Second)
-		s.requireWaiting(n, height)
-
-		s.Leave(n)
-		d, err := node.OpenDirectory(n.config(), node.ReadWrite)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := d.Store().Rollback(t.Context(), 0, func(uint64, uint64) {}); err != nil {
-			t.Error(err)
-		}
-		if err := d.Close(); err != nil {
-			t.Fatal(err)
-		}
-		n.follower = newFollower() // Its cursor is a block that is gone.
-		s.Restart(n)
 		s.requireOnPinnedBranch(n)
 	})
 }
 
-func TestPinHoldsOnlyWhileItIsSet(t *testing.T) {
+func TestPinHoldsUntilItIsRemoved(t *testing.T) {
 	withBranches(t, nil, func(t *testing.T, s *pinScene) {
 		for _, newBlocks := range []int{1, 1, 0} { // The node has stored none of the rival's blocks, then some, and then all.
 			s.restartPinned(s.honest, s.pin, s.rival)

@@ -98,10 +98,12 @@ func (l *testLedger) stored() (blocks []*chain.Block) {
 func (l *testLedger) WritesPaused() error { return nil }
 func (l *testLedger) Final() chain.Final  { return chain.Final{} }
 
-func (l *testLedger) Required() chain.Cursor {
+func (l *testLedger) Required() chain.Cursor { return chain.Cursor{} }
+
+func (l *testLedger) Pin() (chain.Cursor, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.pin
+	return l.pin, l.pin.Hash != chain.Hash{} && l.pin.Height == 0
 }
 
 func (l *testLedger) NoteProvedWork(_ *chain.RulePanicError, work chain.Work) {

@@ -55,6 +55,7 @@ type headerSync struct {
 	state   chain.State // after the last header
 
 	pin         chain.Cursor // the pinned block at the start, or zero
+	seeksPin    bool         // the ledger lacked that block, so its height is unknown
 	hasPin      bool         // the chain up to state contains the pinned block, or there is none
 	isSuspended bool         // the last attempt has shown a chain without the pinned block
 
@@ -155,8 +156,8 @@ func (s *Syncer) nextPeer(running map[peer.ID]bool, asked int) (Peer, bool) {
 func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 	// When the ledger gets the pinned block, it may leave the branch of an earlier locator. The pin is read first, so a
 	// locator that goes with a known height is always of a chain with that block.
-	pin := s.pin()
-	if h := s.headers[p.ID]; h != nil && h.pin == pin {
+	pin, seeksPin := s.ledger.Pin()
+	if h := s.headers[p.ID]; h != nil && h.seeksPin == seeksPin {
 		if h.isSuspended { // It goes on with the peer's present claim.
 			h.peer = p
 			h.isSuspended = false
@@ -169,7 +170,7 @@ func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the locator: %w", err)
 	}
-	h := &headerSync{peer: p, locator: locator, certified: s.ledger.Certified(), pin: pin}
+	h := &headerSync{peer: p, locator: locator, certified: s.ledger.Certified(), pin: pin, seeksPin: seeksPin}
 	s.headers[p.ID] = h
 	return h, nil
 }
@@ -291,10 +292,10 @@ func (s *Syncer) askHeaders(ctx context.Context, h *headerSync, locator []chain.
 // again, and only the headers after that can prove the claim false.
 func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	tip := s.ledger.Tip()
-	if h.started && !h.peer.Head.Better(h.state.Head()) || !h.peer.Head.Better(tip.Head()) {
+	if h.started && !h.peer.Head.Better(h.state.Head()) || !s.mayBeBetter(h.peer, tip.Head()) {
 		return errOvertaken
 	}
-	if h.confirmed && h.lacksOnlyFinality(tip.Head()) {
+	if h.confirmed && !h.seeksPin && h.lacksOnlyFinality(tip.Head()) {
 		s.noteLack(h.peer, s.ledger.Required(), h.certified)
 		return errOvertaken
 	}
@@ -369,7 +370,7 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if certified := s.ledger.Certified(); header.Hash == certified.Hash {
 		h.state.Final = certified // so this chain is better, whatever its work
 	}
-	if tip := s.ledger.Tip(); !h.better && h.hasPin && h.state.Head().Better(tip.Head()) {
+	if tip := s.ledger.Tip(); !h.better && h.hasPin && (h.seeksPin || h.state.Head().Better(tip.Head())) {
 		h.better, h.keptFrom = true, header.PrevHash
 	}
 	if h.better {
@@ -394,7 +395,7 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 		return fmt.Errorf("read the state after block %s: %w", hash, errors.Join(ErrInternal, err))
 	}
 	h.started, h.fork, h.state, h.discarded = true, hash, state, 0
-	h.hasPin = state.Tip.Height >= h.pin.Height // The locator has only blocks of the best chain.
+	h.hasPin = !h.seeksPin && state.Tip.Height >= h.pin.Height // The locator has only blocks of the best chain.
 	return nil
 }
 

@@ -2,7 +2,6 @@ package sync
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,7 +17,7 @@ func (n *testNode) setPin(b *chain.Block) {
 	defer n.ledger.mu.Unlock()
 	n.ledger.pin = b.Cursor()
 	if _, has := n.ledger.states[b.Hash]; !has {
-		n.ledger.pin.Height = math.MaxUint64
+		n.ledger.pin.Height = 0
 	}
 }
 
@@ -185,15 +184,6 @@ func TestLocatorFromBeforeThePinArrivedIsNotUsed(t *testing.T) {
 	})
 }
 
-func TestRequiredBlockOfValidatorsIsNoPin(t *testing.T) {
-	params := testParams()
-	params.Validators = chain.Validators{chain.AddressOf(make([]byte, 32)): 1}
-	s := Syncer{ledger: &testLedger{pin: chain.Cursor{Height: 1}}, cfg: Config{Rules: &chain.Rules{Params: params}}}
-	if pin := s.pin(); pin != (chain.Cursor{}) {
-		t.Errorf("want no pin, got %v", pin)
-	}
-}
-
 func TestSyncWakesForTheEarliestCheckOfThePin(t *testing.T) {
 	s := New(nil, nil, nil, Config{Rules: testRules(t), Now: time.Now})
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
@@ -212,4 +202,71 @@ func TestSyncWakesForTheEarliestCheckOfThePin(t *testing.T) {
 			t.Errorf("%s before %v: want %v, got %v", c.p.ID, c.next, c.want, got)
 		}
 	}
+}
+
+func TestLighterPeerSuppliesAMissingPin(t *testing.T) {
+	run(t, 20, func(n *testNode, rules *chain.Rules) {
+		honest := &testPeer{blocks: extend(rules, nil, 6, "pinned")}
+		n.setPin(honest.blocks[3])
+		n.connect(0, honest)
+		n.awaitTip(honest, time.Second)
+	})
+}
+
+func TestMistypedPinCostsOneRequestForEachTipOfALighterPeer(t *testing.T) {
+	run(t, 20, func(n *testNode, rules *chain.Rules) {
+		n.setPin(extend(rules, nil, 1, "unknown")[0])
+		onOwnChain := &testPeer{blocks: n.ledger.stored()[:10]}
+		fork := extend(rules, nil, 7, "lighter")
+		lighter := &testPeer{blocks: fork[:5]}
+		n.connect(0, onOwnChain, lighter)
+		for tips := 1; tips <= 2; tips++ {
+			time.Sleep(10 * maxWait)
+			if own, other := n.asked(onOwnChain, "headers"), n.asked(lighter, "headers"); own != 0 || other != tips {
+				t.Errorf("want no request for a stored tip, and %d for the other peer, got %d and %d", tips, own, other)
+			}
+			n.requirePassedOver(lighter)
+			n.switchChain(lighter, fork)
+		}
+	})
+}
+
+func TestLighterPeerIsNotAskedOnceThePinIsReached(t *testing.T) {
+	run(t, 20, func(n *testNode, rules *chain.Rules) {
+		n.setPin(n.ledger.stored()[4])
+		lighter := &testPeer{blocks: extend(rules, nil, 7, "lighter")}
+		n.connect(0, lighter)
+		time.Sleep(2 * maxWait)
+		if asked := n.asked(lighter, "headers"); asked != 0 {
+			t.Errorf("want no request, got %d", asked)
+		}
+	})
+}
+
+func TestPeerIsRefusedOnlyWhileItIsAheadWithoutThePin(t *testing.T) {
+	run(t, 5, func(n *testNode, rules *chain.Rules) {
+		ours := n.ledger.stored()
+		n.setPin(ours[4])
+		rival := extend(rules, nil, 20, "rival")
+		p := &testPeer{blocks: rival, latency: time.Second}
+		n.connect(0, p)
+		for _, step := range []struct {
+			what      string
+			blocks    []*chain.Block
+			isRefused bool
+		}{
+			{"with less work", rival[:3], false},
+			{"ahead again", rival, true},
+			{"on our chain", ours, false},
+			{"one block ahead on our chain", extend(rules, ours, 1, "ours"), false},
+		} {
+			time.Sleep(2 * p.latency)
+			n.switchChain(p, step.blocks)
+			synctest.Wait()
+			if got := n.Refused(); (len(got) == 1) != step.isRefused {
+				t.Errorf("%s: got the refused peers %v", step.what, got)
+			}
+		}
+		n.awaitTip(p, maxWait)
+	})
 }

@@ -17,7 +17,10 @@ type lack struct {
 	certified chain.Cursor
 	claimed   uint64    // the height of the peer's final block
 	until     time.Time // then they are checked again in any case
-	isPin     bool      // the required block is pinned by the operator (pin.go)
+
+	isPin    bool       // the chain lacked the pinned block instead (pin.go)
+	seeksPin bool       // so did this node
+	tip      chain.Hash // that the peer claimed for that chain
 }
 
 // displacesRequired reports whether a peer has another header in place of the required block, and
@@ -48,6 +51,9 @@ func (s *Syncer) stillLacks(p Peer) bool {
 	l, ok := s.lacking.Peek(p.ID)
 	if !ok || !s.cfg.Now().Before(l.until) {
 		return false
+	}
+	if _, seeksPin := s.ledger.Pin(); l.isPin {
+		return l.seeksPin == seeksPin
 	}
 	return l.required == s.ledger.Required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
 }

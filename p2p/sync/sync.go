@@ -62,9 +62,10 @@ type Ledger interface {
 	Certified() chain.Cursor
 	// Final returns the last final block.
 	Final() chain.Final
-	// Required returns a block that the best chain must contain, or zero. On a chain without validators, it is the pinned
-	// block, whose height is math.MaxUint64 while the ledger lacks it.
+	// Required returns the final or notarized block that the best chain must contain, or zero.
 	Required() chain.Cursor
+	// Pin returns the block that the operator has pinned, or zero. A missing one has only its hash.
+	Pin() (block chain.Cursor, isMissing bool)
 
 	Has(hash chain.Hash) (bool, error)
 	AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error)
@@ -203,6 +204,7 @@ func (s *Syncer) catchUp(ctx context.Context) (next time.Time, err error) {
 		}
 		tip := s.ledger.Tip()
 		s.updateCaughtUp(tip.Head())
+		s.forgetRefusals(tip.Tip.Hash)
 		ready, _, next := s.betterPeers(tip.Head())
 		if len(ready) == 0 {
 			return next, nil
@@ -229,16 +231,17 @@ func (s *Syncer) forgetHeaders() {
 	})
 }
 
-// betterPeers returns the peers that claim a better chain than head, most work first:
+// betterPeers returns the peers that claim a better chain than head, or may have the missing pin, most work first:
 // those that can be asked now, and those that cannot but may have it. next is when the
 // next pause ends (zero: none).
 func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.Time) {
 	now := s.cfg.Now()
-	for _, p := range s.net.Peers(func(theirs chain.Head) bool { return theirs.Better(head) }) {
+	_, seeksPin := s.ledger.Pin()
+	for _, p := range s.net.Peers(func(theirs chain.Head) bool { return seeksPin || theirs.Better(head) }) {
 		p.record = s.cfg.Reputation.Record(p.ID)
 		paused := now.Before(p.record.PausedUntil)
 		switch {
-		case now.Before(p.record.BannedUntil):
+		case now.Before(p.record.BannedUntil), !s.mayBeBetter(p, head): // The match must not read the disk, because it holds a lock of the network.
 			continue
 		case s.stillLacks(p):
 			next = s.nextPinCheck(p, next)

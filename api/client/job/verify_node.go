@@ -139,10 +139,7 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 	if err != nil {
 		return nil, err
 	}
-	final := status.Height - min(status.Height, client.SettledConfirmations-1)
-	if status.Final != nil {
-		final = status.Final.Height
-	}
+	final := status.SettledHeight()
 	node := &record.Node{Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final}
 	if status.Ended != nil {
 		node.Ended = time.UnixMilli(int64(status.Ended.Timestamp))

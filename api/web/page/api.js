@@ -11,6 +11,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
  *   waiting_votes?: Check[], members_only?: boolean, owner?: string, store?: StoreUsage, notes?: Check[],
  *   recoveries?: string[], ended?: Cursor & {timestamp: number}, votes?: Vote[], shares_genesis?: boolean,
+ *   pin?: Cursor & {missing?: boolean, refused_peers?: {id: string, height: number}[]},
  *   blocks_topic?: TopicCounts, container_address?: boolean, fetching_certificates?: boolean}} Status
  * @typedef {{accept: number, reject: number, last_rejection?: {rule: string, peer: string, agent?: string, at: string},
  *   dropped?: number, dropped_after_relay?: number, last_drop?: {reason: string, at: string}}} TopicCounts

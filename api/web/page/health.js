@@ -46,12 +46,13 @@ export function problems(st, validators) {
 }
 
 /**
- * Returns the peers, free disk space and version of a node in one line.
+ * Returns the peers, pin, free disk space and version of a node in one line.
  * @param {Status} st
  */
 export function nodeSummary(st) {
   const version = st.agent.split(" ")[0].replace("/", " ");
-  return [plural(st.peers, "peer"), st.disk_free && `${bytes(st.disk_free)} of disk free`, version]
+  const pin = st.pin && !st.pin.missing && `block ${count(st.pin.height)} pinned`;
+  return [plural(st.peers, "peer"), pin, st.disk_free && `${bytes(st.disk_free)} of disk free`, version]
     .filter((x) => x)
     .join(", ") + ".";
 }

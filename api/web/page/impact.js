@@ -19,6 +19,7 @@ const NODE_FAULTS = {
   store_refetching: "this node is replacing its damaged copy of the records",
   store_wrong: "this node’s copy of the records is damaged",
   store_unreadable: "this node cannot read its copy of the records",
+  pin_missing: "this node does not have the block that its operator has pinned",
   ledger_stuck: "this node needs a restart",
   needs_upgrade: "this node needs an upgrade",
   group_open: "this node lacks the member list of its network",
@@ -47,6 +48,7 @@ const DOUBTS = {
   clock_wrong: WRONG_CLOCK,
   future_tip: WRONG_CLOCK,
   rule_panicked: "This node cannot follow its network because of a fault in its program, so it may lack the latest records.",
+  pin_split: "Other nodes follow a chain without the block that this node has pinned, so they do not get its new records.",
   mining_paused: "Records may be delayed, because this node has paused its mining.",
 };
 

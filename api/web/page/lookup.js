@@ -17,6 +17,7 @@ const SHORTEST_WAIT_MS = 100; // validators may make hundreds of blocks a second
 
 /** @param {import("./api.js").Status} status */
 export function settledHeight(status) {
+  if (status.pin?.missing) return 0;
   return status.final?.height ?? status.height - CONFIRMATIONS + 1;
 }
 

@@ -25,6 +25,7 @@ import { fact, glyph } from "./ui.js";
  */
 export function activity(status, rate) {
   if (status.fetching_certificates) return "Fetching the certificates that date the receipts.";
+  if (status.pin?.missing) return "Waiting for the pinned block.";
   if (!status.synced) {
     if (status.sync_waiting) return `Waiting for a longer chain: ${status.sync_waiting}.`;
     const left = Math.max(0, (status.sync_target || 0) - status.height);
@@ -189,6 +190,14 @@ function heightAxis(points) {
   return { span: plural(last - first + 1, "block"), ends: [`block ${count(first)}`, `block ${count(last)}`] };
 }
 
+/** @param {NonNullable<Status["pin"]>} pin */
+function pinFact({ hash, height, missing, refused_peers: refused = [] }) {
+  const block = missing ? `${short(hash)}, missing` : h("a", { href: "#/block/" + hash }, `Block ${count(height)}`);
+  const rule = missing ? "This node confirms nothing until it has this block." : "This node follows no chain without this block.";
+  const split = refused.length > 0 ? ` It refuses the chain of ${plural(refused.length, "peer")}, although that has more work.` : "";
+  return fact("Pinned", block, rule + split);
+}
+
 /**
  * Returns the numbers of this node and its network, with explanations.
  * @param {Status} st @param {number} estimate of the network's hash rate
@@ -198,6 +207,7 @@ function nodeFacts(st, estimate) {
   return [
     st.final && fact("Final", h("a", { href: "#/block/" + st.final.hash }, `Block ${count(st.final.height)}`),
       "Validators have voted for this block. No node reverts it, or any block before it."),
+    st.pin && pinFact(st.pin),
     fact("Waiting", h("a", { href: "#/pool" }, plural(st.pool, "transaction")),
       "Transactions in the mempool that no block includes yet."),
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),

@@ -3,15 +3,14 @@
 import { get, getBytes } from "./api.js";
 import { parseGenesis, parsePredecessors } from "./finality.js";
 import { batchOf } from "./format.js";
+import { settledHeight } from "./lookup.js";
 import { laterBatches, lineageOf } from "./nodelineage.js";
-
-const SETTLED_CONFIRMATIONS = 6; // with which a block counts as final on a chain without validators
 
 /** @type {import("./check.js").Chain["factsOf"]} */
 async function askNode(r, id, laterNeeded) {
   /** @type {import("./api.js").Status} */
   const status = await get("/v1/status"); // before the blocks, which cannot change once they are final
-  const lastFinal = status.final?.height ?? status.height - SETTLED_CONFIRMATIONS + 1;
+  const lastFinal = settledHeight(status);
   // A question that fails must not hide another answer, which may contradict the receipt.
   const known = (/** @type {{height: number}} */ { height }) => get(`/v1/headers?from=${height}&limit=1`).then(
     ([header]) => ({ hash: header?.hash ?? "", final: height <= lastFinal, failure: "" }),

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { addressOf } from "../page/address.js";
 import { indicatorOf, problems } from "../page/health.js";
 import { impactOf } from "../page/impact.js";
+import { settledHeight } from "../page/lookup.js";
 import { membersOf } from "../page/members.js";
 import { describeMargin } from "../page/quorum.js";
 import { END, namesOf, statesOf } from "../page/validators.js";
@@ -155,4 +156,16 @@ test("the keyless validator is no member, but its power counts", () => {
   assert.deepEqual(membersOf(statesOf(all), null).map((m) => m.name), ["east", "north", "south", "west"]);
   assert.deepEqual(describeMargin(statesOf(all), {}), { tone: "good", words: "They are a quorum, but none may fail." });
   assert.equal(impactOf(status(["validators_missing"]), validators(OWN, {}, {}, OFF, keyless)).cause, "west is offline");
+});
+
+test("a missing pin pauses recording, and one that separates the node from its peers puts it in doubt", () => {
+  assert.equal(impactOf(status(["pin_missing"]), null).recording, "paused");
+  const split = impactOf(status([], ["pin_split"], "pin_split"), null);
+  assert.equal(split.recording, "doubtful");
+  assert.match(split.words, /pinned/);
+});
+
+test("nothing is settled while the pin is missing", () => {
+  const at = (/** @type {object} */ pin) => settledHeight(/** @type {any} */ ({ height: 20, pin }));
+  assert.deepEqual([at({ missing: true }), at({ height: 3 })], [0, 15]);
 });

@@ -137,6 +137,9 @@ func (s *Stream) round(ctx context.Context, take func(Record) error) error {
 	if err != nil {
 		return err
 	}
+	if pin := s.status.Pin; pin != nil && pin.Missing { // Its chain says nothing about the stream's position.
+		return s.checkWhileIdle(ctx)
+	}
 	if settled == s.searched.cursor() && s.searched.Index == math.MaxUint32 {
 		return s.checkWhileIdle(ctx)
 	}
@@ -181,8 +184,7 @@ func (s *Stream) settledBlock(ctx context.Context) (chain.Cursor, error) {
 	if status.Final != nil {
 		return *status.Final, nil
 	}
-	height := status.Height - min(status.Height, client.SettledConfirmations-1)
-	headers, err := s.Node.Headers(ctx, height, 1)
+	headers, err := s.Node.Headers(ctx, status.SettledHeight(), 1)
 	if err != nil || len(headers) == 0 { // after a reorg to a shorter chain
 		return chain.Cursor{Hash: status.Genesis}, err
 	}

@@ -25,6 +25,7 @@ type standIn struct {
 	blocks   string
 	final    int
 	behind   string
+	pin      *client.Pin
 	requests int
 	padding  string            // follows the letter in the text of each record
 	before   func(request int) // is called with mu held
@@ -46,7 +47,7 @@ func (n *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	switch r.URL.Path {
 	case "/v1/status":
-		answer = client.Status{Height: uint64(len(n.blocks)), Final: new(n.header(n.final).Cursor())}
+		answer = client.Status{Height: uint64(len(n.blocks)), Final: new(n.header(n.final).Cursor()), Pin: n.pin}
 	case "/v1/headers":
 		headers := []*chain.Header{}
 		if height, _ := strconv.Atoi(r.FormValue("from")); height <= len(n.blocks) {
@@ -199,5 +200,16 @@ func TestIdleStreamWarnsOnceWhenItsNodeFallsBehind(t *testing.T) {
 	n.change("A", 1, "it has no peers")
 	if err := errors.Join(first, r.rounds(t, 3)); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no peers") {
 		t.Errorf("got %q, %v", warnings, err)
+	}
+}
+
+func TestStreamDoesNotJudgeItsPositionByAChainWithoutThePin(t *testing.T) {
+	n := &standIn{blocks: "AbC", final: 3}
+	r := newReader(t, n)
+	err := r.rounds(t, 1)
+	n.pin = &client.Pin{Missing: true}
+	n.change("XYZW", 4, "")
+	if err := errors.Join(err, r.rounds(t, 2*shortRounds)); err != nil || r.got != "AC" {
+		t.Errorf("want the stream to wait after AC, got %q, %v", r.got, err)
 	}
 }

@@ -118,6 +118,10 @@ func checkSync(f *Facts) Check {
 	switch s := f.Sync; {
 	case f.holds(condition.RulePanicked): // The node keeps trying to catch up, but waiting would not help.
 		return f.reported(condition.RulePanicked)
+	case f.holds(condition.LacksPin):
+		return f.reported(condition.LacksPin)
+	case !f.holds(condition.CatchingUp) && f.holds(condition.PinSplit):
+		return passed("sync", "no peer has shown more work on a chain with the pinned block")
 	case !f.holds(condition.CatchingUp):
 		return passed("sync", "no peer has shown more work")
 	case f.holds(condition.SlowLink):

@@ -42,6 +42,8 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 	switch {
 	case f.Params.HasSchedule():
 		return "no validator produces blocks, or this node does not receive them", "check that this node has peers, and that the validators run (lp2pnode validator list)"
+	case f.holds(condition.PinSplit):
+		return "the node refuses the blocks of peers that lack its pinned block", condition.PinSplit.Row().Fix
 	case !m.On:
 		return "nobody mines fast enough, or this node does not receive the blocks", "start mining on a node (lp2pnode --mine), and check that this one has peers"
 	case m.PausedByUser:

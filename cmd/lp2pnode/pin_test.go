@@ -1,0 +1,143 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// lackPin restarts the node with the pin of a block that follows its tip, and returns that block.
+func (p *payer) lackPin() *chain.Block {
+	tip := p.node.Ledger().Tip()
+	h := tip.NextHeader(p.rich(), "pinned", tip.Tip.Timestamp+1)
+	h.TxCount, h.TxRoot = chain.TxSummary(nil)
+	h.Hash = h.ComputeHash()
+	p.cfg.Trust = h.Hash
+	p.restart()
+	return chain.NewBlock(h, nil)
+}
+
+// settle adds a payment with enough confirmations, and returns its id.
+func (p *payer) settle() string {
+	tx := p.node.Rules().Sign(chain.Transaction{To: p.address, Amount: 37}, richSeed)
+	tip := p.add(p.node.Ledger().Tip(), p.rich(), tx)
+	for range client.SettledConfirmations {
+		tip = p.add(tip, p.rich())
+	}
+	return tx.ID().String()
+}
+
+func TestCommandsConfirmNothingWhileThePinIsMissing(t *testing.T) {
+	p := newPayer(t)
+	id := p.settle()
+	pinned := p.lackPin()
+	d := &desk{t: t, env: p.env}
+	d.want("tx "+id[:12]+" --wait 1 --timeout 1ms", exitFailure, "confirms nothing.*still lacks its pinned block after 1ms")
+	d.want("account default", exitFailure, "confirms nothing")
+	d.want("status", exitSuccess, "\npin +"+pinned.Hash.String()+", which the node does not have")
+	for _, line := range []string{"blocks", "forks", "peers"} {
+		d.want(line, exitSuccess, "")
+	}
+}
+
+func TestWaitsOutlastAMissingPin(t *testing.T) {
+	for _, line := range []string{"tx ID --wait 6 --timeout 1h", "receipt ID", "send default 1"} {
+		p := newPayer(t)
+		id := p.settle()
+		pinned := p.lackPin()
+		var requests atomic.Int64
+		var arrives sync.Once
+		p.served.Store(new(func(r *http.Request) {
+			asksAboutChain := strings.HasPrefix(r.URL.Path, "/v1/transactions") || strings.HasPrefix(r.URL.Path, "/v1/accounts") || r.URL.Path == "/v1/pool"
+			if asksAboutChain && requests.Add(1) > 1 {
+				arrives.Do(func() {
+					if _, err := p.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, pinned); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+		}))
+		p.succeed(strings.Replace(line, "ID", id, 1))
+	}
+}
+
+func TestForksShowsTheHashToPinAfterLaterReorgs(t *testing.T) {
+	p := newPayer(t)
+	fork := p.node.Ledger().Tip()
+	p.settle()
+	old := p.node.Ledger().Tip().Tip
+	tip := fork
+	for range 8 {
+		tip = p.add(tip, p.address)
+	}
+	d := &desk{t: t, env: p.env}
+	shown := "old tip " + old.Hash.String()
+	d.want("forks --depth 1", exitSuccess, shown)
+	for range 11 {
+		p.add(tip, p.rich())
+		tip = p.add(p.add(tip, p.address), p.address)
+	}
+	printed := p.succeed("forks --depth 1")
+	if _, earlier, _ := strings.Cut(printed, "Earlier reorgs of 6 or more blocks"); !strings.Contains(earlier, shown) || strings.Count(earlier, "old tip") != 1 {
+		t.Errorf("want only the deep reorg among the earlier ones, got:\n%s", printed)
+	}
+}
+
+func TestForksSaysThatThePinHasRuledOutABranchThatMayGoOn(t *testing.T) {
+	blocks := []client.BlockInfo{{Height: 1, Hash: chain.Hash{1}, Best: true}}
+	for height := uint64(1); height <= 1+client.MaxForksAboveTip; height++ {
+		side := client.BlockInfo{Height: height, Hash: chain.Hash{2, byte(height), byte(height >> 8)}, Work: chain.Work{}.Add(height)}
+		if height > 1 {
+			side.Parent = blocks[len(blocks)-1].Hash
+		}
+		blocks = append(blocks, side)
+	}
+	for length, want := range map[int]string{len(blocks): `at least 1,?001 blocks`, len(blocks) - 1: `\d +1,?000 blocks`} {
+		var b strings.Builder
+		err := printTo(&b, printForks, &forkReport{Blocks: blocks[:length], pin: &client.Pin{Height: 1}})
+		if err != nil || !regexp.MustCompile(`(?s)Only the best chain has the pinned block.*`+want).MatchString(b.String()) {
+			t.Errorf("want %s, got %v and\n%s", want, err, &b)
+		}
+	}
+}
+
+func TestCommandsInADirectoryKeepToThePinOfItsSettings(t *testing.T) {
+	pin := chain.Hash{1}
+	dir, _ := directoryWith(t, fmt.Sprintf("trust = %q\n", pin))
+	s := newSettings(environment{"LP2P_DATA_DIR=" + dir})
+	o, err := s.chainOptions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stderr strings.Builder
+	if cfg := s.applyDirectorySettings(&stderr, o.node, storeSettings...); cfg.Trust != pin {
+		t.Errorf("got the pin %s: %s", cfg.Trust, &stderr)
+	}
+}
+
+func TestAdvisedJoinOverridesThePinOfThePresentChain(t *testing.T) {
+	pin, genesis := chain.Hash{1}, chain.Hash{2}
+	file := filepath.Join(t.TempDir(), "node.toml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, "trust = %q\n", pin), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for variable, overrides := range map[string]bool{"LP2P_TRUST=" + pin.String(): true, "LP2P_CONFIG=" + file: true, "LP2P_TRUST=": false} {
+		o, err := newSettings(environment{"LP2P_DATA_DIR=" + t.TempDir(), variable}).options()
+		if err != nil {
+			t.Fatal(err)
+		}
+		command := o.switchCommand()("peer.example", genesis)
+		if strings.Contains(command, "--trust") != overrides || overrides && !strings.Contains(command, "--trust "+genesis.String()) {
+			t.Errorf("with %s, got %s", variable, command)
+		}
+	}
+}
