@@ -88,6 +88,34 @@ func TestFlippedBitInTheRefusedBranchIsRepairedInPlace(t *testing.T) {
 	d.must(repaired.AwaitPin(t.Context()))
 }
 
+func TestOnlyCopyOfThePinnedBranchIsTakenFromAStoreThatDoesNotOpen(t *testing.T) {
+	t.Parallel()
+	d := newDamaged(t)
+	genesis := d.peer.Rules().GenesisState()
+	first := blockWith(genesis, "pinned")
+	pinned := blockWith(genesis.Extend(&first.Header), "pinned")
+	n := nodetest.Open(t, d.cfg)
+	d.must(errors.Join(n.SubmitBlock(t.Context(), first), n.SubmitBlock(t.Context(), pinned), n.Close()))
+
+	other := d.cfg // A store does not open if it lacks the block that the file TIP names.
+	other.DataDir = "/other"
+	elsewhere := nodetest.Start(t, other)
+	addEmptyBlock(t, elsewhere)
+	elsewhere.Stop()
+	d.must(d.cfg.FS.Rename("/other/chain/TIP", "/data/chain/TIP"))
+
+	d.cfg.Trust = pinned.Hash
+	d.cfg.Bootstrap = d.peer.Addrs()
+	repaired := nodetest.Start(t, d.cfg)
+	nodetest.Await(t, "the end of the repair", func() bool { return repaired.Refetching() == "" })
+	names, err := d.cfg.FS.List("/data")
+	d.must(err)
+	isKept := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "chain.damaged-") })
+	if tip := repaired.Ledger().Tip().Tip; tip.Hash != pinned.Hash || !isKept {
+		t.Errorf("want the pinned block and the damaged chain, got block %d and %q", tip.Height, names)
+	}
+}
+
 func (d *damaged) flipMiddleOf(file string) {
 	f, err := d.cfg.FS.OpenReadWrite(file, vfs.WriteCategoryUnspecified)
 	d.must(err)

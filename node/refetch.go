@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -99,10 +100,11 @@ func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	tip := n.ledger.Tip()
 	if aside.Tip.Height == 0 { // only peers can tell how far that is
 		refused := n.RefusedByPin()
-		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool {
-			return p.Kind != p2p.KindNode || slices.ContainsFunc(refused, func(r chainsync.Peer) bool { return r.ID == p.ID })
-		})
-		hasMore := func(p p2p.Peer) bool { return p.Head.Tip.Height > tip.Tip.Height && p.Head.Work.Cmp(tip.Work) > 0 }
+		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return p.Kind != p2p.KindNode })
+		hasMore := func(p p2p.Peer) bool {
+			isRefused := slices.ContainsFunc(refused, func(r chainsync.Peer) bool { return r.ID == p.ID })
+			return p.Head.Tip.Height > tip.Tip.Height && p.Head.Work.Cmp(tip.Work) > 0 && !isRefused
+		}
 		if len(peers) == 0 || slices.ContainsFunc(peers, hasMore) {
 			return false
 		}
@@ -111,13 +113,41 @@ func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	return (hasTip || tip.Tip.Height >= aside.Tip.Height) && n.ledger.Final().Height >= aside.Final.Height && !n.net.Sync().MustCatchUp()
 }
 
+// salvagePin takes the pinned branch from the damaged chain, because perhaps no peer has it. It returns when the node has its
+// pin by any means, when the damaged chain turns out to lack it, or when ctx ends.
+func (n *Node) salvagePin(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		_ = n.AwaitPin(ctx) // Its errors end the salvage too.
+		cancel()
+	}()
+	add := func(blocks []*chain.Block) error {
+		_, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, blocks...)
+		return err
+	}
+	for pause := firstRepairPause; n.ledger.LacksPin(); pause = min(2*pause, lastRepairPause) {
+		err := n.lock.SalvageBranch(ctx, n.cfg.rules, n.pin, repairPeers{n}, add)
+		if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrNotSalvageable) {
+			return
+		}
+		if !errors.Is(err, errNoPeer) { // A node has none just after its start.
+			n.log.Warn("cannot take the pinned branch from the damaged chain yet", "error", err)
+		}
+		if !n.awaitChance(ctx, err, pause) {
+			return
+		}
+	}
+}
+
 // finishRefetch waits until the node has caught up. It deletes the damaged chain only if the new one has
 // all of it.
 func (n *Node) finishRefetch(ctx context.Context) error {
 	if n.repairs.aside.Load() == nil {
 		return nil
 	}
-	if n.ledger.LacksPin() {
+	if n.pin != (chain.Hash{}) {
+		n.salvagePin(ctx)
 		if n.AwaitPin(ctx) != nil {
 			return nil
 		}

@@ -48,8 +48,12 @@ func (r *repairs) run(ctx context.Context) error {
 		r.mu.Lock()
 		r.damaged = tip.Head()
 		r.mu.Unlock()
-		for pause := firstRepairPause; !r.attempt(ctx); pause = min(2*pause, lastRepairPause) {
-			if !r.awaitChance(ctx, pause) {
+		for pause := firstRepairPause; ; pause = min(2*pause, lastRepairPause) {
+			err := r.attempt(ctx)
+			if err == nil {
+				break
+			}
+			if !n.awaitChance(ctx, err, pause) {
 				return nil
 			}
 		}
@@ -62,8 +66,8 @@ func (r *repairs) run(ctx context.Context) error {
 	return nil
 }
 
-// attempt reports whether the store is whole again.
-func (r *repairs) attempt(ctx context.Context) bool {
+// attempt returns nil if the store is whole again.
+func (r *repairs) attempt(ctx context.Context) error {
 	n := r.node
 	r.mu.Lock()
 	r.began = time.Now()
@@ -79,7 +83,7 @@ func (r *repairs) attempt(ctx context.Context) bool {
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("cannot repair the store yet", "error", err, "hint", health.RepairFix(n.cfg.path("chain")))
 	}
-	return err == nil
+	return err
 }
 
 // reserve returns the bytes that have to stay free beside the second copy.
@@ -107,15 +111,12 @@ func (r *repairs) restoreFacts() (facts health.Restore) {
 	return facts
 }
 
-// awaitChance waits for a peer if the last attempt had none, and else for a pause. It returns false if ctx ends.
-func (r *repairs) awaitChance(ctx context.Context, pause time.Duration) bool {
-	r.mu.Lock()
-	alone := errors.Is(r.failure, errNoPeer)
-	r.mu.Unlock()
-	if !alone {
+// awaitChance waits for a peer if an attempt has failed for lack of one, and else for a pause. It returns false if ctx ends.
+func (n *Node) awaitChance(ctx context.Context, failure error, pause time.Duration) bool {
+	if !errors.Is(failure, errNoPeer) {
 		return sleep(ctx, pause)
 	}
-	for changed := r.node.net.Changed(); len(r.node.net.Nodes()) == 0; changed = r.node.net.Changed() {
+	for changed := n.net.Changed(); len(n.net.Nodes()) == 0; changed = n.net.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():

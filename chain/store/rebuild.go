@@ -105,8 +105,17 @@ func (r *rebuild) nextHashes(ctx context.Context) ([]chain.Hash, error) {
 			break
 		}
 	}
+	return r.hashesBetween(ctx, last, known)
+}
+
+// hashesBetween returns the hashes after one block up to a descendant of it, in ascending order. The peers supply those
+// below an unreadable header.
+func (r *rebuild) hashesBetween(ctx context.Context, last, known chain.Cursor) (hashes []chain.Hash, err error) {
 	var below []chain.Hash
 	for known.Height > last.Height {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		info, err := r.from.info(known.Hash)
 		if err != nil {
 			if below, err = r.peers.Hashes(ctx, last.Hash, known); err != nil {
