@@ -41,6 +41,9 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "unended")); err == nil {
 		p.resumeUnendedLine()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "pin")); err == nil {
+		p.resumePin()
+	}
 	if _, err := os.Stat(filepath.Join(dir, "search")); err == nil {
 		p.resumeSearch()
 	}

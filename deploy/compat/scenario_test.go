@@ -55,6 +55,7 @@ func (p *program) useEverything(parts parts) {
 	parts["applicant"] = (*program).useApplicant
 	parts["unended"] = (*program).useUnendedLine
 	parts["search"] = (*program).useSearch
+	parts["pin"] = (*program).usePin
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
