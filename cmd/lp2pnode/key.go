@@ -130,7 +130,8 @@ func newKeyExport(k *keyring) *cobra.Command {
 age program can read this format. With --no-passphrase, the command prints the unencrypted private
 key in libp2p's format, encoded as base64.
 
-With --node-key, the command exports the node key in OpenSSH's format, which ssh-add reads.`,
+With --node-key, the command exports the node key in OpenSSH's format, which both ssh-add and
+lp2pnode key import read.`,
 		Example: "  lp2pnode key export alice --out alice.age\n  lp2pnode key export --node-key --no-passphrase --out validator.key",
 	}
 	path := cmd.Flags().String("out", "", "Write the key to this new `FILE`, which only you can read, instead of standard output.")
@@ -194,8 +195,8 @@ func newKeyImport(k *keyring) *cobra.Command {
 		Use:   "import NAME FILE",
 		Short: "Import a key from a file, or from standard input (-).",
 		Long: `Import a key from a file. The command accepts age's text format, a libp2p key in base64, an Ed25519
-seed of 64 hex digits, a node.key, or a file from another keys directory. An encrypted key keeps its
-passphrase unless you pass --no-passphrase.`,
+seed of 64 hex digits, a node.key, an Ed25519 key in OpenSSH's format, or a file from another keys
+directory. An encrypted key keeps its passphrase unless you pass --no-passphrase.`,
 		Example: "  lp2pnode key import alice alice.age",
 	}, func(ctx context.Context, args []string) error {
 		name, path := args[0], args[1]

@@ -128,8 +128,8 @@ func (p Passphrase) Equal(q Passphrase) bool {
 }
 
 // Decode reads a private key in any form: age text, base64 of libp2p's protobuf
-// form, a seed of 64 hex digits, or a file of a Store. Encrypted forms need the
-// passphrase. Errors match ErrNotKey, ErrLocked or ErrWrongPassphrase.
+// form, a seed of 64 hex digits, OpenSSH's format, or a file of a Store. Encrypted
+// forms need the passphrase. Errors match ErrNotKey, ErrLocked or ErrWrongPassphrase.
 func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	if len(raw) > MaxBytes {
 		return Key{}, fmt.Errorf("%w: want at most %d bytes", ErrNotKey, MaxBytes)
@@ -138,6 +138,8 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	switch {
 	case bytes.HasPrefix(text, []byte(armor.Header)):
 		return decrypt(trimLines(text), passphrase)
+	case bytes.HasPrefix(text, []byte(openSSHHeader)):
+		return decodeOpenSSH(trimLines(text), passphrase)
 	case bytes.HasPrefix(text, []byte("{")):
 		f, err := parseFile(text)
 		if err == nil && f.SSHAgent {
@@ -158,7 +160,7 @@ func decodePlain(text []byte) (Key, error) {
 	}
 	raw, err := base64.StdEncoding.Strict().DecodeString(input.Token(string(text)))
 	if err != nil || len(raw) == 0 {
-		return Key{}, fmt.Errorf("%w: want age text, base64 of libp2p's form, or a seed of 64 hex digits", ErrNotKey)
+		return Key{}, fmt.Errorf("%w: want age text, base64 of libp2p's form, OpenSSH's format, or a seed of 64 hex digits", ErrNotKey)
 	}
 	private, err := crypto.UnmarshalPrivateKey(raw)
 	if err != nil {
@@ -167,14 +169,19 @@ func decodePlain(text []byte) (Key, error) {
 	if private.Type() != crypto.Ed25519 {
 		return Key{}, fmt.Errorf("%w: want Ed25519, got %s", ErrNotKey, private.Type())
 	}
-	pair, err := private.Raw()
-	if err != nil || len(pair) != ed25519.PrivateKeySize || !bytes.Equal(pair, ed25519.NewKeyFromSeed(pair[:SeedBytes])) {
+	pair, _ := private.Raw() // never fails for Ed25519
+	return keyOfPair(pair)
+}
+
+// keyOfPair returns the key that consists of a seed and its public key.
+func keyOfPair(pair []byte) (Key, error) {
+	if len(pair) != ed25519.PrivateKeySize || !bytes.Equal(pair, ed25519.NewKeyFromSeed(pair[:SeedBytes])) {
 		return Key{}, fmt.Errorf("%w: its public half belongs to another key", ErrNotKey)
 	}
 	return newKey(pair), nil
 }
 
-// trimLines removes the indentation and the blank lines that age text gets in a mail.
+// trimLines removes the indentation and the blank lines that armored text gets in a mail.
 func trimLines(text []byte) (trimmed []byte) {
 	for line := range bytes.Lines(text) {
 		if line = bytes.TrimSpace(line); len(line) > 0 {

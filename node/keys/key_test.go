@@ -2,6 +2,7 @@ package keys_test
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -346,6 +347,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(strings.Repeat("5c", 32)))
 	f.Add([]byte(k.Text()))
 	f.Add([]byte(text))
+	f.Add([]byte(openSSHText(f, ed25519.NewKeyFromSeed(make([]byte, keys.SeedBytes)), "")))
 	f.Add([]byte(libp2pText(f, crypto.Secp256k1)))
 	f.Add([]byte(libp2pText(f, crypto.ECDSA)))
 	f.Add([]byte(`{"address":"` + string(k.Address()) + `","key":"` + k.Text() + `"}`))
