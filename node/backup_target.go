@@ -92,7 +92,7 @@ func isWrittenByBackup(name string) bool {
 	if file == GenesisFile {
 		return isPartial
 	}
-	written := datadir.Names(func(e datadir.Entry) bool { return e.Backups >= datadir.InSnapshots })
+	written := datadir.Names(func(e datadir.Entry) bool { return e.Backups >= datadir.InMinedSnapshots })
 	return slices.Contains(written, file) || temporaryChain.MatchString(name)
 }
 

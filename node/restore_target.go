@@ -20,7 +20,7 @@ type restoreTarget struct {
 	fs      vfs.FS
 	dir     string
 	aside   string   // where the files of the built-in chain have gone, or ""
-	missing []string // the files of a chain that the directory lacked before the restore
+	missing []string // those that the directory lacked before the restore, among the node key and the files of a chain
 }
 
 // openRestoreTarget makes room for a chain, or returns why the directory must not get it. Call undo after any error.
@@ -48,7 +48,8 @@ func openRestoreTarget(lock *store.Lock, dir string, rules *chain.Rules) (*resto
 	t.missing = datadir.Names(func(e datadir.Entry) bool {
 		_, err := t.fs.Stat(t.fs.PathJoin(dir, e.Name))
 		isCleared := e.Name == datadir.DatabaseName // by the store
-		return e.Scope != datadir.OfNode && !isCleared && errors.Is(err, os.ErrNotExist)
+		isUndone := e.Scope != datadir.OfNode || e.Name == keyFile
+		return isUndone && !isCleared && errors.Is(err, os.ErrNotExist)
 	})
 	return t, nil
 }
@@ -59,7 +60,8 @@ func (t *restoreTarget) hasChain() (bool, error) {
 }
 
 // undo removes the files that a failed restore has added, and brings the built-in chain back. Otherwise the
-// directory would keep the backup's genesis file, and refuse the backup of another chain. A chain that is in place stays.
+// directory would keep the backup's genesis file, and refuse the backup of another chain. It would also keep a
+// snapshot's node key in place of the next one's. A chain that is in place stays.
 func (t *restoreTarget) undo() error {
 	if hasChain, err := t.hasChain(); err != nil || hasChain && t.missing != nil {
 		return nil

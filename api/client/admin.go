@@ -197,7 +197,7 @@ type BackupRequest struct {
 	Dir   string `json:"dir" doc:"absolute path of a new or empty directory on the node's machine"`
 	Quick bool   `json:"quick,omitempty" doc:"check only all checksums and the last final block; a node on the copy verifies the rest"`
 
-	Snapshot bool `json:"snapshot,omitempty" doc:"like quick, but make hard links of the tables, for a backup program to read, and add the signing keys and the peers; dir must be on the chain's file system"`
+	Snapshot bool `json:"snapshot,omitempty" doc:"like quick, but make hard links of the tables, for a backup program to read, and add the signing keys, the peers and, on a chain without validators, the node key; dir must be on the chain's file system"`
 }
 
 // Backup describes a backup.
@@ -225,7 +225,7 @@ func (c *Client) QuickBackup(ctx context.Context, dir string, progress func(done
 }
 
 // Snapshot is like QuickBackup, but the node makes hard links of its tables instead of copying them, so dir must be
-// on the file system of its chain.
+// on the file system of its chain. A snapshot has the signing keys and, on a chain without validators, the node key.
 func (c *Client) Snapshot(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
 	return c.backup(ctx, BackupRequest{Dir: dir, Snapshot: true}, progress)
 }

@@ -129,3 +129,13 @@ func TestNodeKeyOfAValidatorPays(t *testing.T) {
 	d.wantEmptyPool()
 	d.want("send default 5 --node-key", exitSuccess, "from +"+d.node.ID()+".*pending")
 }
+
+func TestExportedNodeKeyCanBeImported(t *testing.T) {
+	miner := stoppedMiner(t)
+	export := filepath.Join(t.TempDir(), "miner.key")
+	outputOf(t, "key", "export", "--node-key", "--no-passphrase", "--out", export, "--data-dir", miner)
+	printed := outputOf(t, "key", "import", "miner", export, "--no-passphrase", "--data-dir", t.TempDir())
+	if want := string(nodeAddressIn(miner)); !strings.Contains(printed, want) {
+		t.Errorf("want the key %s, got:\n%s", want, printed)
+	}
+}

@@ -70,13 +70,13 @@ func isBeside(usual, dir string) bool {
 }
 
 // nodesWithPrefix returns the data directories whose path begins with prefix, and that have its parent. A
-// backup has no node key, so it does not count.
+// backup does not count.
 func nodesWithPrefix(prefix string) (dirs []string) {
 	parent := filepath.Dir(prefix)
 	entries, _ := os.ReadDir(parent) // a parent that cannot be listed shows no chain
 	for _, entry := range entries {
 		dir := filepath.Join(parent, entry.Name())
-		if strings.HasPrefix(dir, prefix) && hasChain(dir) && exists(filepath.Join(dir, "node.key")) {
+		if strings.HasPrefix(dir, prefix) && hasChain(dir) && userdir.HasIdentity(dir) {
 			dirs = append(dirs, dir)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -24,8 +25,9 @@ func newRestore(c *cli) *cobra.Command {
 		Use:   "restore BACKUP",
 		Short: "Create a data directory from a backup.",
 		Long: `Restore a backup into a data directory that does not contain a chain yet, and verify the copy. An
-existing node.key in that directory is kept; without one, the node gets a new identity. To move a
-node to another machine, copy its node.key as well, and never start the old node again.
+existing node.key in that directory is kept. Without one, the node gets the key in a miner's
+snapshot, or else a new identity. To move a node to another machine, make sure that the directory
+has its node.key, and never start the old node again.
 
 The command refuses a directory whose genesis file names another chain, unless that is the built-in
 one. It tells you if the restored node knows no peer, and so needs --bootstrap.
@@ -64,6 +66,7 @@ data directory.`,
 		}
 		aside := trial.NextAside(vfs.Default, dir)
 		had := datadir.SnapshotFiles(dir)
+		hadNodeKey := exists(filepath.Join(dir, datadir.NodeKeyName))
 		formerName := savedName(dir).text
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
@@ -85,7 +88,16 @@ data directory.`,
 		if len(added) > 0 {
 			result["added_keys"] = added
 		}
-		if leftOut := datadir.LeftOut(datadir.SnapshotFiles(args[0]), args[0], dir); len(leftOut) > 0 {
+		gotNodeKey := !hadNodeKey && exists(filepath.Join(dir, datadir.NodeKeyName))
+		if gotNodeKey {
+			result["added_keys"] = append([]string{datadir.NodeKeyName}, added...)
+		}
+		leftOut := datadir.LeftOut(datadir.SnapshotFiles(args[0]), args[0], dir)
+		lacksNodeKey := !gotNodeKey && lacksNodeKeyOf(args[0], dir)
+		if lacksNodeKey {
+			leftOut = append(leftOut, datadir.NodeKeyName)
+		}
+		if len(leftOut) > 0 {
 			result["left_out"] = leftOut
 			c.warnOfLeftOut(leftOut, args[0], dir)
 		}
@@ -97,6 +109,14 @@ data directory.`,
 		}
 		if len(added) > 0 {
 			c.out.printf("The snapshot has added %s. Remove each key that does not belong on this machine.\n", strings.Join(added, ", "))
+		}
+		switch {
+		case gotNodeKey:
+			c.out.printf("It has the identity and the coins of the node that has made the snapshot. If this is another node, first remove %s.\n",
+				filepath.Join(dir, datadir.NodeKeyName))
+		case lacksNodeKey && hadNodeKey:
+			c.out.printf("It keeps its own node key. To spend the coins of the snapshot's key, run lp2pnode key import NAME %s --data-dir %s\n",
+				shellQuote(filepath.Join(args[0], datadir.NodeKeyName)), shellQuote(dir))
 		}
 		if name := savedName(dir).text; name != formerName && name != "" {
 			c.out.printf("The node's default name is now %s, like that of the node that has made the snapshot. If this is another node, give it its own with the setting name.\n", name)
@@ -111,6 +131,16 @@ data directory.`,
 		return nil
 	})
 	return c.withResults(withPurpose(cmd, toChange))
+}
+
+// lacksNodeKeyOf reports whether a backup is a snapshot with a node key, and a directory is not known to have the same one.
+// It compares addresses, because either file may only name a key in ssh-agent.
+func lacksNodeKeyOf(backup, dir string) bool {
+	if !userdir.IsSnapshot(backup) || !exists(filepath.Join(backup, datadir.NodeKeyName)) {
+		return false
+	}
+	own := nodeAddressIn(dir)
+	return own == "" || own != nodeAddressIn(backup)
 }
 
 // printStepsAfterRestore says what a restored directory still lacks, and how to start its node.

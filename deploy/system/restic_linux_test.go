@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -176,6 +177,26 @@ func TestCheckOfABackupLeavesNothingAndARestoreNamesItsFiles(t *testing.T) {
 		lp2pnode-backup save
 		echo data >&3; exec 3>&-; wait $!`, "stay until a later night")
 	m.fail("lp2pnode-backup restore lp2pnode", "a date in the future")
+}
+
+func TestNightlyJobRestoresAMinersKeyButReplacesNone(t *testing.T) {
+	m := newBackupMachine(t)
+	dir := m.path("var/lib/lp2pnode")
+	command(t, "genesis", "new", m.path("mined.json"), "--chain-id", "mined")
+	newProcess(t, "miner", dir, "--genesis", m.path("mined.json"), "--mine=false").run()
+	m.succeed("cp -p var/lib/lp2pnode/node.key miner.key; lp2pnode-backup save; restic ls -l latest | grep '^-rw------- .*/snapshot/node.key$'")
+
+	m.succeed("lp2pnode-backup restore lp2pnode", "is restored")
+	m.wantCalls("stop lp2pnode,start lp2pnode")
+
+	m.succeed("touch enabled-lp2pnode; rm var/lib/lp2pnode/node.key")
+	m.succeed("lp2pnode-backup restore lp2pnode; cmp miner.key var/lib/lp2pnode/node.key", "has the identity and the coins")
+	m.wantCalls("stop lp2pnode")
+
+	m.succeed("rm -r var/lib/lp2pnode; lp2pnode validator address --data-dir var/lib/lp2pnode; cp var/lib/lp2pnode/node.key other.key")
+	printed := m.succeed("lp2pnode-backup restore lp2pnode; cmp other.key var/lib/lp2pnode/node.key", "keeps its own node key")
+	m.wantCalls("stop lp2pnode")
+	m.succeed(regexp.MustCompile(`install -m .*node.key`).FindString(printed) + "; cmp miner.key var/lib/lp2pnode/node.key")
 }
 
 // TestValidatorIsRestoredFromRestic runs the nightly job on one of four validators, for three nights with records

@@ -10,6 +10,9 @@ import (
 // InheritOwner does nothing: on Windows, a new file inherits the rights of its directory.
 func InheritOwner(string) error { return nil }
 
+// CopyOwner does nothing: on Windows, a new file inherits the rights of its directory.
+func CopyOwner(*os.File, fs.FileInfo) error { return nil }
+
 // copyAccess does nothing: on Windows, a new file inherits the rights of its directory.
 func copyAccess(*os.File, string, fs.FileInfo) {}
 

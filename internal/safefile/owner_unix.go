@@ -40,6 +40,15 @@ func InheritOwner(path string) error {
 	return unlessRefused(dir.Lchown(filepath.Base(path), int(owner.Uid), int(owner.Gid)))
 }
 
+// CopyOwner gives a file that root has created the user and group of another file. For other users, it does nothing.
+func CopyOwner(to *os.File, from fs.FileInfo) error {
+	owner, hasOwner := from.Sys().(*syscall.Stat_t)
+	if !hasOwner || os.Geteuid() != 0 {
+		return nil
+	}
+	return unlessRefused(to.Chown(int(owner.Uid), int(owner.Gid)))
+}
+
 // unlessRefused drops the errors of containers and file systems in which root cannot set owners.
 func unlessRefused(err error) error {
 	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {

@@ -1,12 +1,15 @@
 package userdir
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // The names by which a data directory is recognised.
@@ -14,7 +17,11 @@ const (
 	databaseName = "chain"
 	keysName     = "keys"
 	nodeKeyName  = "node.key"
+	manifestName = "backup.json"
+	tokenName    = "api.token"
 )
+
+const maxManifestBytes = 64 << 10
 
 func exists(path ...string) bool {
 	_, err := os.Stat(filepath.Join(path...))
@@ -25,6 +32,21 @@ func exists(path ...string) bool {
 func isNode(dir string) bool {
 	return exists(dir, databaseName) && (exists(dir, nodeKeyName) || exists(dir, "genesis.json"))
 }
+
+// IsSnapshot reports whether a directory is a snapshot on which no node has run. The manifest of a data directory
+// that was restored from a snapshot lists no files.
+func IsSnapshot(dir string) bool {
+	var manifest struct {
+		Snapshot bool              `json:"snapshot"`
+		Files    map[string]string `json:"files"`
+	}
+	raw, _ := safefile.ReadFile(filepath.Join(dir, manifestName), maxManifestBytes) // Most directories have none.
+	isDescribed := json.Unmarshal(raw, &manifest) == nil && manifest.Snapshot && manifest.Files != nil
+	return isDescribed && !exists(dir, tokenName)
+}
+
+// HasIdentity reports whether a directory has a node key of its own, unlike a backup. A miner's snapshot has only a copy.
+func HasIdentity(dir string) bool { return exists(dir, nodeKeyName) && !IsSnapshot(dir) }
 
 // IsUsed reports whether a directory has any of the things for which the program creates one.
 func IsUsed(dir string) bool {
@@ -81,7 +103,7 @@ func CheckNew(dir, written string) error {
 	}
 	entries, _ := os.ReadDir(dir) // One that is missing or cannot be listed shows no node.
 	for _, entry := range entries {
-		if inner := filepath.Join(dir, entry.Name()); isNode(inner) && exists(inner, nodeKeyName) {
+		if inner := filepath.Join(dir, entry.Name()); isNode(inner) && HasIdentity(inner) {
 			return fmt.Errorf("%s is not a data directory, but contains the data directory %s: pass that directory, or a new one", dir, inner)
 		}
 	}

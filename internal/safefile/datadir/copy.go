@@ -17,8 +17,25 @@ const PartialSuffix = ".partial"
 // exists, it copies the entries that this lacks. Only the owner may read a copy, and a crash leaves each one whole or
 // missing. What cannot be opened is left out, and passed to skip.
 func CopyMissing(fs vfs.FS, from, to string, skip func(error)) error {
+	return copier{fs: fs, skip: skip}.copyMissing(from, to)
+}
+
+// CopySecret is CopyMissing for a file that must get no further reader. A copy that root makes belongs to the
+// owner of the source, and not to the owner of its new directory.
+func CopySecret(fs vfs.FS, from, to string, skip func(error)) error {
+	return copier{fs: fs, skip: skip, keepsOwner: true}.copyMissing(from, to)
+}
+
+type copier struct {
+	fs         vfs.FS
+	skip       func(error)
+	keepsOwner bool
+}
+
+func (c copier) copyMissing(from, to string) error {
+	fs := c.fs
 	if isOwnDir(fs, from) && isOwnDir(fs, to) {
-		return copyMissingEntries(fs, from, to, skip)
+		return c.copyMissingEntries(from, to)
 	}
 	_, errFrom := fs.Stat(from)
 	_, errTo := fs.Stat(to)
@@ -29,7 +46,7 @@ func CopyMissing(fs vfs.FS, from, to string, skip func(error)) error {
 	if err := fs.RemoveAll(partial); err != nil {
 		return err
 	}
-	if err := copyTree(fs, from, partial, skip); err != nil {
+	if err := c.copyTree(from, partial); err != nil {
 		return errors.Join(err, fs.RemoveAll(partial))
 	}
 	if _, err := fs.Stat(partial); errors.Is(err, os.ErrNotExist) { // It was skipped.
@@ -41,14 +58,14 @@ func CopyMissing(fs vfs.FS, from, to string, skip func(error)) error {
 	return SyncDir(fs, fs.PathDir(to))
 }
 
-func copyMissingEntries(fs vfs.FS, from, to string, skip func(error)) error {
-	names, err := fs.List(from)
+func (c copier) copyMissingEntries(from, to string) error {
+	names, err := c.fs.List(from)
 	if err != nil {
-		skip(err)
+		c.skip(err)
 		return nil
 	}
 	for _, name := range names {
-		if err := CopyMissing(fs, fs.PathJoin(from, name), fs.PathJoin(to, name), skip); err != nil {
+		if err := c.copyMissing(c.fs.PathJoin(from, name), c.fs.PathJoin(to, name)); err != nil {
 			return err
 		}
 	}
@@ -61,43 +78,69 @@ func isOwnDir(fs vfs.FS, path string) bool {
 	return err == nil && info.IsDir() && !isLink(fs, path)
 }
 
-func copyTree(fs vfs.FS, from, to string, skip func(error)) error {
+func (c copier) copyTree(from, to string) error {
+	fs := c.fs
 	if isLink(fs, from) { // Root must not follow a link that the node's user has made.
-		skip(&os.PathError{Op: "copy", Path: from, Err: safefile.ErrNotFile})
+		c.skip(&os.PathError{Op: "copy", Path: from, Err: safefile.ErrNotFile})
 		return nil
 	}
 	if info, err := fs.Stat(from); err != nil || !info.IsDir() {
-		return copyFile(fs, from, to, skip)
+		return c.copyFile(from, to)
 	}
 	names, err := fs.List(from)
 	if err != nil {
-		skip(err)
+		c.skip(err)
 		return nil
 	}
 	if err := MakeDir(fs, to); err != nil {
 		return err
 	}
 	for _, name := range names {
-		if err := copyTree(fs, fs.PathJoin(from, name), fs.PathJoin(to, name), skip); err != nil {
+		if err := c.copyTree(fs.PathJoin(from, name), fs.PathJoin(to, name)); err != nil {
 			return err
 		}
 	}
 	return SyncDir(fs, to)
 }
 
-func copyFile(fs vfs.FS, from, to string, skip func(error)) error {
-	source, err := OpenRegular(fs, from)
+func (c copier) copyFile(from, to string) error {
+	source, err := OpenRegular(c.fs, from)
 	if err != nil {
-		skip(err)
+		c.skip(err)
 		return nil
 	}
 	defer source.Close()
-	target, err := disk{fs}.Create(to)
+	target, err := c.create(to, source)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(target, source)
 	return errors.Join(err, target.Sync(), target.Close())
+}
+
+// create makes the file for a copy of source. On a real disk, it is private from the start, because the directory
+// may be open to others, and whoever opens the file before a chmod can read what is written later.
+func (c copier) create(path string, source vfs.File) (safefile.File, error) {
+	if vfs.Root(c.fs) != vfs.Default {
+		return disk{c.fs}.Create(path)
+	}
+	info, err := source.Stat()
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if c.keepsOwner {
+		err = safefile.CopyOwner(f, info)
+	} else {
+		err = safefile.InheritOwner(path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func isLink(fs vfs.FS, path string) bool {

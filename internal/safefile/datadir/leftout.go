@@ -14,8 +14,8 @@ import (
 // maxKeyBytes is far more than the file of a key has.
 const maxKeyBytes = 64 << 10
 
-// SnapshotFiles returns the relative paths of what a snapshot of a directory should have, beyond any other backup.
-// A copy follows no links, but this list does, because commands sign through them.
+// SnapshotFiles returns the relative paths of what a snapshot of a directory should have, beyond any other backup and
+// apart from a miner's node key. A copy follows no links, but this list does, because commands sign through them.
 func SnapshotFiles(dir string) (paths []string) {
 	for _, name := range Names(func(e Entry) bool { return e.Backups == InSnapshots }) {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err != nil {

@@ -47,6 +47,9 @@ const (
 	InNoBackup Backups = iota
 	// InNightlyJob is for what that job stores beside a snapshot, and what only the operator puts back.
 	InNightlyJob
+	// InMinedSnapshots is InSnapshots on a chain without validators, and InNoBackup on any other. It is for the node
+	// key, which owns a miner's rewards, but with which a copy of a validator could vote twice.
+	InMinedSnapshots
 	// InSnapshots is for what the same operator needs again. The nightly job stores a snapshot.
 	InSnapshots
 	// InEveryBackup is for what an auditor may see.
@@ -67,7 +70,7 @@ type Entry struct {
 // directory has its chain without some notes that it can do without. Then it has a chain that has not started yet.
 // Without the genesis file, it is a new directory with keys. The next start handles each of these like any other.
 var Table = []Entry{
-	{NodeKeyName, OfNode, InNoBackup, "The node's identity, with which a validator signs."},
+	{NodeKeyName, OfNode, InMinedSnapshots, "The node's identity, with which a validator signs, and which owns a miner's rewards."},
 	{"votes.jsonl", OfNode, InNoBackup, "A validator's own votes. An outdated copy could let it vote twice."},
 	{"former-addresses.txt", OfNode, InNoBackup, "The addresses of node keys that were lost."},
 	{TokenName, OfNode, InNoBackup, "The API token."},

@@ -17,7 +17,10 @@ func TestManualHasTheTable(t *testing.T) {
 	var table strings.Builder
 	table.WriteString(begin + "| File | Content | Belongs to | Backups |\n|---|---|---|---|\n")
 	scopes := map[Scope]string{OfNode: "the node", OfChain: "the chain", OfGroup: "the chain"}
-	backups := map[Backups]string{InNoBackup: "none", InNightlyJob: "the nightly job", InSnapshots: "snapshots and the nightly job", InEveryBackup: "all"}
+	backups := map[Backups]string{
+		InNoBackup: "none", InNightlyJob: "the nightly job", InMinedSnapshots: "snapshots and the nightly job, unless the chain has validators",
+		InSnapshots: "snapshots and the nightly job", InEveryBackup: "all",
+	}
 	for _, e := range slices.SortedFunc(slices.Values(Table), func(a, b Entry) int { return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) }) {
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", e.Name, e.Content, scopes[e.Scope], backups[e.Backups])
 	}
