@@ -16,7 +16,7 @@ import (
 // any more. From the fifth time on, it does not even open a new stream. This file repairs both,
 // as soon as the peer sends anything.
 
-// subscriptions are the topics of a peer. Only GossipSub's goroutine uses them.
+// subscriptions are the topics of a peer. They are not safe for concurrent use.
 type subscriptions struct {
 	topics    map[string]bool
 	forgotten bool          // by GossipSub

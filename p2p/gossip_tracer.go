@@ -5,6 +5,7 @@ import (
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
@@ -65,13 +66,19 @@ func (t tracer) OnClosedOutboundStream(id peer.ID) {
 			}
 		})
 	}
-	for name := range t.g.topics { // GossipSub protects the peers of a mesh from pruning, and does not undo that when they leave.
-		t.g.n.host.ConnManager().Unprotect(id, "pubsub:"+name)
+	for name := range t.g.topics {
+		unprotectMeshPeer(t.g.n.host, id, name)
 	}
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	delete(t.g.mesh, id)
 	delete(t.g.txMesh, id)
+}
+
+// unprotectMeshPeer lets the connection manager prune a peer again. GossipSub protects the peers of a mesh, and does not
+// undo that when they leave.
+func unprotectMeshPeer(h host.Host, id peer.ID, topic string) {
+	h.ConnManager().Unprotect(id, "pubsub:"+topic)
 }
 
 // RejectMessage counts messages that were dropped without validation.
