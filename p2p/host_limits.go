@@ -145,8 +145,8 @@ func limitProgram(limits *rcmgr.ScalingLimitConfig, peers int) {
 	limits.AddServiceLimit(programhost.Service, total, rcmgr.BaseLimitIncrease{Streams: outbound, StreamsOutbound: outbound})
 }
 
-// addressLimits exempts LANs from libp2p's limits per address. Elsewhere an address gets 8
-// connections, and 16 new ones at once, then one per 5 s. All addresses share overflow more.
+// addressLimits exempts LANs from libp2p's limits per address. Elsewhere an IPv4 address or an IPv6 /56 gets 8
+// connections, and 16 new ones at once, then one per 5 s. An IPv6 /48 gets 64. All addresses share overflow more.
 func addressLimits(overflow int) []rcmgr.Option {
 	rates := &rate.Limiter{ // libp2p's defaults, which it does not export
 		SubnetRateLimiter: rate.SubnetLimiter{
