@@ -12,9 +12,18 @@ permissions:
   contents: read
 
 jobs:
+  # The long checks take several hours with cold caches, and GitHub ends a job after six. So their steps
+  # run as separate jobs, whereas the usual checks need only one.
   check:
+    strategy:
+      fail-fast: false
+      matrix:
+        arguments: >-
+          ${{ fromJSON((github.event_name == 'schedule' || github.ref_type == 'tag')
+          && '["long tiers", "long simulations", "long race repeat", "long lint portable bench fuzz arm64"]'
+          || '[""]') }}
     runs-on: ubuntu-24.04 # which fixes the versions of the packages that .ci/run installs
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0} # tests build earlier releases from the history
@@ -24,9 +33,7 @@ jobs:
         with: {node-version: "24.22.2"}
       - run: npm install --global typescript@6.0.3
       # As root it installs tools, creates networks and mounts file systems.
-      - run: sudo env PATH="$PATH" CI=true .ci/run ${SIZE:+"$SIZE"}
-        env:
-          SIZE: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'long' || '' }}
+      - run: sudo env PATH="$PATH" CI=true .ci/run ${{ matrix.arguments }}
 
   # These are the README's test command and its steps, as an ordinary user runs them.
   quick:
@@ -84,9 +91,7 @@ jobs:
           printf '%s\n' "$newest" "$pinned" | sort -VC || { echo "Move the Dockerfile to golang:${newest#go}."; exit 1; }
       - name: Every library that we import is the newest
         if: ${{ !cancelled() }}
-        run: |
-          updates=$(go list -m -u -f '{{if and .Update (not .Indirect)}}{{.Path}}@{{.Update.Version}}{{end}}' all)
-          test -z "$updates" || { printf 'Upgrade to:\n%s\n' "$updates"; exit 1; }
+        run: .ci/updates.sh
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
