@@ -70,7 +70,7 @@ func TestEachBackupHasTheFilesThatTheTableGivesIt(t *testing.T) {
 	succeed(t, errQuick, errSnapshot)
 	for dir, want := range map[string]string{
 		"/backup":   "LOCK backup.json chain genesis.json group.json members.json",
-		"/snapshot": "LOCK backup.json chain founding.json genesis.json group.json keys members.json node.key organisation.txt peers.json",
+		"/snapshot": "LOCK backup.json chain founding.json genesis.json group.json keys members.json node.key organisation.txt peers.json pin.txt",
 	} {
 		listed := datadir.Names(func(e datadir.Entry) bool {
 			return e.Backups == datadir.InEveryBackup || e.Backups >= datadir.InMinedSnapshots && dir == "/snapshot"
