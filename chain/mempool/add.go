@@ -172,11 +172,11 @@ func (p *Pool) insert(e *entry, keepAll bool, now time.Time) (Added, error) {
 	}
 	if old != nil {
 		added.Replaced = old.tx
-		p.removed.Add(old.tx.ID(), Removal{Reason: RemovedReplaced, By: tx.ID()})
+		p.remember(old.tx.ID(), slot{tx.From, tx.Nonce}, Removal{Reason: RemovedReplaced, By: tx.ID()})
 	}
 	if old := p.backlog.remove(tx.From, tx.Nonce); old != nil && old.id != tx.ID() {
 		added.Replaced, _ = p.cfg.Load(old.id) // it is replaced even if it cannot be read
-		p.removed.Add(old.id, Removal{Reason: RemovedReplaced, By: tx.ID()})
+		p.remember(old.id, slot{tx.From, tx.Nonce}, Removal{Reason: RemovedReplaced, By: tx.ID()})
 	}
 	return added, nil
 }

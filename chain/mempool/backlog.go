@@ -140,7 +140,7 @@ func (p *Pool) updateBacklog(c netChange, now time.Time, result *TipUpdate) {
 // forget drops an entry of the backlog.
 func (p *Pool) forget(from chain.Address, nonce uint64, why Removal, result *TipUpdate) {
 	if e := p.backlog.remove(from, nonce); e != nil {
-		p.removed.Add(e.id, why)
+		p.remember(e.id, slot{from, nonce}, why)
 		result.DroppedIDs = append(result.DroppedIDs, e.id)
 	}
 }

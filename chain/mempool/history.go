@@ -38,11 +38,49 @@ func (p *Pool) Removal(id chain.Hash) (Removal, bool) {
 	return p.removed.Peek(id)
 }
 
+// DroppedAt returns the id of the last transaction with a sender and nonce that has left the pool, if that one can be
+// submitted again and is no evicted record. Otherwise it returns zero. The caller has to know that the nonce is unused.
+func (p *Pool) DroppedAt(from chain.Address, nonce uint64) chain.Hash {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	id, _ := p.droppedIDs.Peek(slot{from, nonce})
+	return id
+}
+
+// DroppedNonce returns the sender and the nonce of a transaction that counts as dropped for DroppedAt.
+func (p *Pool) DroppedNonce(id chain.Hash) (from chain.Address, nonce uint64, found bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	at, found := p.droppedSlots.Peek(id)
+	return at.from, at.nonce, found
+}
+
+// remember notes why a transaction was removed, and also its nonce if it can be submitted again.
+func (p *Pool) remember(id chain.Hash, at slot, why Removal) {
+	p.rememberReason(id, at, why)
+	if why.Why == "" && why.Reason != RemovedReplaced {
+		p.droppedIDs.Add(at, id)
+		p.droppedSlots.Add(id, at)
+	}
+}
+
+// rememberReason notes why a transaction was removed. No earlier one with its nonce counts as dropped any more.
+func (p *Pool) rememberReason(id chain.Hash, at slot, why Removal) {
+	p.removed.Add(id, why)
+	p.droppedIDs.Remove(at)
+	p.droppedSlots.Remove(id)
+}
+
 // noteRemoved remembers why entries were removed, and returns their transactions.
 func (p *Pool) noteRemoved(entries []*entry, why Removal) []*chain.Transaction {
 	var txs []*chain.Transaction
 	for _, e := range entries {
-		p.removed.Add(e.tx.ID(), why)
+		at := slot{e.tx.From, e.tx.Nonce}
+		if why.Reason == RemovedEvicted && e.tx.Amount == 0 { // A flood of records must not make the pool forget payments.
+			p.rememberReason(e.tx.ID(), at, why)
+		} else {
+			p.remember(e.tx.ID(), at, why)
+		}
 		txs = append(txs, e.tx)
 	}
 	return txs

@@ -84,6 +84,10 @@ type Pool struct {
 	entered uint64       // how many ever did
 	seq     uint64
 
+	// Those of removed that can be submitted again:
+	droppedIDs   lru.Cache[slot, chain.Hash] // the latest for each sender and nonce
+	droppedSlots lru.Cache[chain.Hash, slot]
+
 	bytes   uint64 // of canonical form
 	memory  uint64 // sum of cost
 	waiting uint64 // part of memory: behind a gap
@@ -125,6 +129,8 @@ func New(cfg Config) *Pool {
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}
+	p.droppedIDs, _ = lru.New[slot, chain.Hash](keptRemoved) // The size is checked above.
+	p.droppedSlots, _ = lru.New[chain.Hash, slot](keptRemoved)
 	return p
 }
 

@@ -133,7 +133,7 @@ func (p *Pool) updateAccounts(c netChange, now time.Time, result *TipUpdate) map
 			p.unlink(s.list[0])
 			if by := c.mined[slot{a, tx.Nonce}]; by != tx.ID() {
 				result.Dropped = append(result.Dropped, tx)
-				p.removed.Add(tx.ID(), Removal{Reason: RemovedReplaced, By: by})
+				p.remember(tx.ID(), slot{tx.From, tx.Nonce}, Removal{Reason: RemovedReplaced, By: by})
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (p *Pool) restoreReverted(c netChange, touched map[chain.Address]*sender, n
 		}
 		if replaced || tx.Nonce < s.account.Nonce {
 			result.Dropped = append(result.Dropped, tx)
-			p.removed.Add(tx.ID(), Removal{Reason: RemovedReplaced, By: by})
+			p.remember(tx.ID(), slot{tx.From, tx.Nonce}, Removal{Reason: RemovedReplaced, By: by})
 			continue
 		}
 		fits := p.backlog.at(tx.From, tx.Nonce-1) == nil && p.hasSpaceForReverted(s, tx.Nonce, tx.Fee, costOf(tx))
