@@ -30,6 +30,7 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending,
 		Organisation: a.Writer().Name(), Writer: a.Writer(),
 		StrandedAmount: h.node.Ledger().Pool().Gap(in.Address).Amount,
+		Dropped:        h.node.Ledger().Pool().DroppedAt(in.Address, a.NextNonce),
 	}), err
 }
 

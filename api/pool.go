@@ -2,15 +2,11 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 )
-
-const maxGaps = 20
 
 type poolInput struct {
 	Limit int `query:"limit" minimum:"0" maximum:"1000" default:"100" doc:"number of transactions; the list also ends after 4 MiB"`
@@ -26,7 +22,7 @@ func (h *handlers) pool(ctx context.Context, in *poolInput) (*output[client.Pool
 	if err := reserve(ctx, pageCost(h.node)); err != nil {
 		return nil, err
 	}
-	pool.Gaps = convert(pending.Gaps(maxGaps), describeGap)
+	pool.Gaps = convert(pending.Gaps(maxGaps), h.describeGap)
 	size := 0
 	for _, e := range firstEntries(pending, in.Limit) {
 		size += len(e.Transaction.Raw())
@@ -58,25 +54,4 @@ func firstEntries(pool *mempool.Pool, limit int) []mempool.Entry {
 		}
 	}
 	return entries
-}
-
-func describeGap(g mempool.Gap) client.Gap {
-	fix := "any new transaction of that key fills the gap"
-	if g.Missing > 1 {
-		fix = fmt.Sprintf("%d nonces are missing in all, and each new transaction of that key fills one", g.Missing)
-	}
-	if g.Amount > 0 {
-		fix += fmt.Sprintf(" and can release payments with a total amount of %d", g.Amount)
-	}
-	fix += fmt.Sprintf(", for example: lp2pnode record --text nonce-%d --key %s", g.Nonce, g.From)
-	return client.Gap{From: g.From, Nonce: g.Nonce, Stranded: g.Stranded, Amount: g.Amount, Fix: fix}
-}
-
-// whyWaiting says how to free a transaction that is stranded behind a gap, or returns "".
-func (h *handlers) whyWaiting(tx *chain.Transaction) string {
-	gap := h.node.Ledger().Pool().Gap(tx.From)
-	if gap.Stranded == 0 || tx.Nonce < gap.Nonce {
-		return ""
-	}
-	return describeGap(gap).String()
 }

@@ -41,13 +41,16 @@ func (h *handlers) transaction(ctx context.Context, in *transactionInput) (*outp
 	case ledger.TxPending:
 		out.Pending = &client.TxPending{Position: s.Position, Waiting: s.Waiting}
 		if s.Waiting {
-			out.Detail = h.whyWaiting(s.Transaction)
+			h.explainWaiting(&out)
 		}
 	case ledger.TxIncluded:
 		out.Included = &client.TxIncluded{Location: client.Location(s.Location), Confirmations: s.Confirmations, Final: h.isFinal(s.Location.Height)}
 	default:
 		if lookup := lookupStateOf(ctx); lookup != nil && h.isRefusedForGood(in.ID) {
 			lookup.response.SetHeader(chainview.RefusedHeader, "yes")
+		}
+		if err := h.explainEarlierGap(&out); err != nil {
+			return nil, err
 		}
 	}
 	out.Organisation, err = nameOf(h.node, s.Transaction)

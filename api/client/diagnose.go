@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // The codes of a Diagnosis. It may also have CodeBehind, or that of an error. SendProgress.Delay has CodeLeftOut
@@ -214,8 +215,8 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 	}
 	stuck := &Stuck{Reason: "blocks leave out transaction " + id.Short(), Pending: account.Pending}
 	if s.Pending.Waiting {
-		stuck.Reason += fmt.Sprintf(": the node has none with the earlier nonce %d; the next transaction of this key fills the gap", account.NextNonce)
-		stuck.Reason += ", and lp2pnode pool shows a command for that"
+		advice := sendhook.Commands(ctx, tx.From).Advise(account.NextNonce, account.Dropped)
+		stuck.Reason += fmt.Sprintf(": the node has none with the earlier nonce %d; %s", account.NextNonce, advice)
 		return stuck, nil
 	}
 	pending, err := c.pendingOf(ctx, tx.From)

@@ -353,7 +353,7 @@ func TestNewTransactionWarnsThatItTakesTheNonceBeforeAWaitingPayment(t *testing.
 	}
 	warnings := n.warnings(client.CodeReleasesPayments)
 	send(t, n.sender(client.SenderConfig{}), noWait, "new")
-	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "takes that nonce") {
+	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "takes that nonce") || !strings.Contains((*warnings)[0], "forfeits") {
 		t.Errorf("want one warning, got %q", *warnings)
 	}
 }

@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 )
 
 // If the ledger gives up final transactions of a key, one that was on its way waits behind their nonces. It must
@@ -76,7 +76,7 @@ func (d *driver) fillGap(context.Context) error {
 		return nil
 	}
 	for i := range min(d.missingNonces(), maxBatch) {
-		text := fmt.Sprint("nonce-", d.account.NextNonce+i)
+		text := gapadvice.Filler(d.account.NextNonce + i)
 		d.items = append(d.items, &item{want: chain.Transaction{From: d.from, Data: text}, normal: text, job: &job{}})
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // checkPayments refuses the new payments that could lose coins. It runs before the round submits anything.
@@ -28,33 +29,59 @@ func (d *driver) checkPayments(ctx context.Context) error {
 	return nil
 }
 
-// dormantPayments are the payments of the key that no call waits for, and that a new transaction can revive. Each list is in the
-// order of the nonces.
+// dormantPayments are the payments of the key that no call waits for, and that a new transaction can revive.
 type dormantPayments struct {
-	stranded []*chain.Transaction // they are behind a missing nonce, in the node's pool or in the outbox
-	offered  []*chain.Transaction // the node lacks them, and the outbox offers them again before a new transaction
-	unlisted bool                 // the node holds further stranded ones, but its pool is too long to list them
+	hasStranded bool                 // some are behind a missing nonce, in the node's pool or in the outbox
+	offered     []*chain.Transaction // the node lacks them, and the outbox offers them again before a new transaction, in this order
 }
 
 // checkRevival returns an error if a new payment could revive an earlier one that the user means to replace. A user who pays
 // a receiver again may mean that. If the earlier payment is stranded, a payment to anybody else is refused too: it would fill
 // the gap, so that a repeated script would find nothing dormant when it comes to the receiver of the stranded payment.
 func (d *driver) checkRevival(ctx context.Context, dormant dormantPayments, to chain.Address) error {
-	all := slices.Concat(dormant.offered, dormant.stranded)
-	var earlier *chain.Transaction
-	switch i := slices.IndexFunc(all, func(tx *chain.Transaction) bool { return tx.To == to }); {
-	case i >= 0:
-		earlier = all[i]
-	case len(dormant.stranded) > 0:
-		earlier = dormant.stranded[0]
-	case dormant.unlisted:
-		return lasting(CodeReleasesPayments, "nothing was sent, because earlier payments of this key wait behind the missing nonce %d, and could be "+
-			"paid as well: first record any text with this key, which fills that gap", d.account.NextNonce)
-	default:
+	if dormant.hasStranded {
+		return d.strandedError(ctx)
+	}
+	i := slices.IndexFunc(dormant.offered, func(tx *chain.Transaction) bool { return tx.To == to })
+	if i < 0 {
 		return nil
 	}
+	earlier := dormant.offered[i]
 	return lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s",
 		earlier.ID(), earlier.Amount, earlier.To, d.adviseResume(ctx, earlier.ID()))
+}
+
+// strandedError refuses a transaction that could release stranded payments. Its advice is about the missing nonce, because
+// the resume of a stranded payment would only wait for that.
+func (d *driver) strandedError(ctx context.Context) error {
+	nonce := d.account.NextNonce
+	return lasting(CodeReleasesPayments, "nothing was sent, because earlier payments of this key wait behind the missing nonce %d, and could be "+
+		"paid as well; do not send them again, but make sure that the key can afford them, and close that gap: %s", nonce, sendhook.Commands(ctx, d.from).Advise(nonce, d.dropped()))
+}
+
+// dropped returns the id of the transaction that last had the node's next nonce, or zero. The outbox may still have one
+// that the node has forgotten.
+func (d *driver) dropped() chain.Hash {
+	kept := withNonce(d.box.Entries(), d.account.NextNonce)
+	if d.account.Dropped != (chain.Hash{}) || len(kept) == 0 {
+		return d.account.Dropped
+	}
+	return kept[len(kept)-1].ID()
+}
+
+// keepsStranded reports whether SenderConfig.KeepStranded leaves the missing nonce to the transaction that has had it.
+func (d *driver) keepsStranded() bool { return d.cfg.KeepStranded && d.account.StrandedAmount > 0 }
+
+// refuseRelease refuses the new records that keepsStranded forbids. It runs after the searches of SendOptions.Once, so a
+// repeated call still gets its earlier record, and after resubmit, which may have closed the gap with an item in flight.
+func (d *driver) refuseRelease(ctx context.Context) error {
+	if d.keepsStranded() {
+		why := d.strandedError(ctx)
+		for _, it := range d.filter((*item).unsigned) {
+			d.refuse(it, why)
+		}
+	}
+	return nil
 }
 
 // findDormantPayments looks in the node's pool and in the outbox.
@@ -68,12 +95,9 @@ func (d *driver) findDormantPayments(ctx context.Context) (dormant dormantPaymen
 		if err != nil {
 			return dormant, err
 		}
-		for _, tx := range pending {
-			if tx.Nonce > d.account.NextNonce && isUnattendedPayment(tx) {
-				dormant.stranded = append(dormant.stranded, tx)
-			}
-		}
-		dormant.unlisted = len(dormant.stranded) == 0 && d.account.StrandedAmount > d.awaitedAmount()
+		isStranded := func(tx *chain.Transaction) bool { return tx.Nonce > d.account.NextNonce && isUnattendedPayment(tx) }
+		// The amount also shows those that a long pool does not list.
+		dormant.hasStranded = slices.ContainsFunc(pending, isStranded) || d.account.StrandedAmount > d.awaitedAmount()
 	}
 	var lacking []*chain.Transaction
 	for _, tx := range d.reserved() {
@@ -86,7 +110,7 @@ func (d *driver) findDormantPayments(ctx context.Context) (dormant dormantPaymen
 		}
 		switch {
 		case s.State == StatePending && d.account.StrandedAmount > 0: // also if the pool is too long to list
-			dormant.stranded = append(dormant.stranded, tx)
+			dormant.hasStranded = true
 		case s.State != StatePending && s.State != StateIncluded && s.State != StateExpired: // forwards offers no expired one
 			lacking = append(lacking, tx)
 		}
@@ -101,11 +125,10 @@ func (d *driver) findDormantPayments(ctx context.Context) (dormant dormantPaymen
 			if tx.Nonce < missingNonce {
 				dormant.offered = append(dormant.offered, tx)
 			} else {
-				dormant.stranded = append(dormant.stranded, tx)
+				dormant.hasStranded = true
 			}
 		}
 	}
-	slices.SortFunc(dormant.stranded, compareNonces)
 	slices.SortFunc(dormant.offered, compareNonces)
 	return dormant, nil
 }

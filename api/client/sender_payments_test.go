@@ -9,13 +9,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// wantSecondPaymentRefused pays a receiver, and expects the advice to resume an earlier payment and no change of the pool.
-func wantSecondPaymentRefused(t *testing.T, n *testNode, cfg client.SenderConfig, to chain.Address, earlier *chain.Transaction) {
+// wantSecondPaymentRefused pays a receiver, and expects some advice and no change of the pool.
+func wantSecondPaymentRefused(t *testing.T, n *testNode, cfg client.SenderConfig, to chain.Address, advice string) {
 	t.Helper()
 	before := n.Ledger().Pool().Len()
 	sent, err := n.sender(cfg).Send(t.Context(), noWait, chain.Transaction{To: to, Amount: 4, Data: "again"})
-	if client.CodeOf(err) != client.CodeReleasesPayments || !strings.Contains(err.Error(), "record --resume "+earlier.ID().String()) {
-		t.Errorf("want the advice to resume, got %v", err)
+	if client.CodeOf(err) != client.CodeReleasesPayments || !strings.Contains(err.Error(), advice) {
+		t.Errorf("want the advice %q, got %v", advice, err)
 	}
 	if after := n.Ledger().Pool().Len(); sent[0].State != client.SendRefused || after != before {
 		t.Errorf("got the state %s, and %d instead of %d pending transactions", sent[0].State, after, before)
@@ -28,7 +28,7 @@ func TestNewPaymentRevivesNoneOfTheOutboxToItsReceiver(t *testing.T) {
 	send(t, first, noWait, "record")
 	earlier := pay(t, first, 5, "earlier")
 	n := newTestNode(t)
-	wantSecondPaymentRefused(t, n, cfg, shop, earlier)
+	wantSecondPaymentRefused(t, n, cfg, shop, "record --resume "+earlier.ID().String())
 	resumeOnce(t, n.sender(cfg), earlier.ID())
 	pay(t, n.sender(cfg), 5, "meant as a second one")
 	n.want("record", "earlier", "meant as a second one")
@@ -38,17 +38,19 @@ func TestNewPaymentReleasesNoStrandedOne(t *testing.T) {
 	for _, hasOutbox := range []bool{false, true} {
 		cfg := client.SenderConfig{Dir: t.TempDir()}
 		first := newTestNode(t).sender(cfg)
-		send(t, first, noWait, "missing")
+		missing := send(t, first, noWait, "missing")[0].Transaction
 		stranded := pay(t, first, 7, "stranded")
 		n := newTestNode(t)
 		if _, err := n.api.Submit(t.Context(), stranded); err != nil {
 			t.Fatal(err)
 		}
+		advice := "record --resume " + missing.ID().String()
 		if !hasOutbox {
 			cfg.Dir = ""
+			advice = "filling the gap forfeits that payment"
 		}
-		wantSecondPaymentRefused(t, n, cfg, shop, stranded)
-		wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), stranded)
+		wantSecondPaymentRefused(t, n, cfg, shop, advice)
+		wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), advice)
 	}
 }
 
@@ -56,9 +58,32 @@ func TestNewPaymentFillsNoGapBeforeAPaymentOfTheOutbox(t *testing.T) {
 	cfg := client.SenderConfig{Dir: t.TempDir()}
 	first := newTestNode(t)
 	send(t, first.sender(client.SenderConfig{}), noWait, "missing")
-	stranded := pay(t, first.sender(cfg), 7, "stranded")
+	pay(t, first.sender(cfg), 7, "stranded")
 	n := newTestNode(t)
-	wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), stranded)
+	wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), "record --text nonce-0")
+}
+
+func TestKeepStrandedRefusesOnlyNewRecords(t *testing.T) {
+	cfg := client.SenderConfig{Dir: t.TempDir(), KeepStranded: true}
+	first := newTestNode(t).sender(cfg)
+	missing := pay(t, first, 5, "missing").ID()
+	stranded := pay(t, first, 7, "stranded")
+	send(t, first, once, "earlier")
+	n := newTestNode(t)
+	if _, err := n.api.Submit(t.Context(), stranded); err != nil {
+		t.Fatal(err)
+	}
+	warnings := n.warnings(client.CodeReleasesPayments)
+	sent, err := n.sender(cfg).Send(t.Context(), once, records("earlier", "new")...)
+	if !sent[0].Reused || sent[1].State != client.SendRefused || client.CodeOf(err) != client.CodeReleasesPayments {
+		t.Fatalf("want only the new record refused, got %+v", sent)
+	}
+	if !strings.Contains(err.Error(), "record --resume "+missing.String()) || len(*warnings) > 0 || n.Ledger().Pool().Has(missing) {
+		t.Errorf("want the gap left open, and the advice to resume, got %v after the warnings %q", err, *warnings)
+	}
+	resumeOnce(t, n.sender(cfg), missing)
+	send(t, n.sender(cfg), once, "new")
+	n.want("missing", "stranded", "earlier", "new")
 }
 
 // withoutPoolEntries is a transport that lists no pending transaction, as if others filled the first page of the pool.

@@ -115,7 +115,7 @@ func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []
 // adviseResume returns the advice for a transaction that may have been dropped. It predicts nothing, because only Resume
 // has the facts.
 func (s *Sender) adviseResume(ctx context.Context, id chain.Hash) string {
-	return fmt.Sprintf("run %s, which completes that transaction or says what has become of it", sendhook.ResumeCommand(ctx, s.from, id))
+	return fmt.Sprintf("run %s, which completes that transaction or says what has become of it", sendhook.Commands(ctx, s.from).Resume(id.String()))
 }
 
 // keepResumed adds a transaction that is resumed alone to the outbox, which lacks it if it comes from a reverted block, or

@@ -87,6 +87,8 @@ type TxStatus struct {
 type TxPending struct {
 	Position int  `json:"position" doc:"number of transactions that would be mined before it"`
 	Waiting  bool `json:"waiting" doc:"it cannot be mined yet: an earlier nonce of its sender is missing"`
+
+	Dropped chain.Hash `json:"dropped,omitzero" doc:"if it is waiting: id of the dropped transaction with the first missing nonce, if the node remembers one that can be submitted again"`
 }
 
 // TxIncluded is the position of a transaction on the best chain.
@@ -268,6 +270,7 @@ type Pool struct {
 type Gap struct {
 	From     chain.Address `json:"from"`
 	Nonce    uint64        `json:"nonce" doc:"the first one that is missing"`
+	Dropped  chain.Hash    `json:"dropped,omitzero" doc:"id of the dropped transaction with that nonce, if the node remembers one that can be submitted again"`
 	Stranded int           `json:"stranded" doc:"number of the transactions that wait for it"`
 	Amount   uint64        `json:"amount" doc:"sum of what they pay"`
 	Fix      string        `json:"fix" doc:"names the command that frees them"`
@@ -318,7 +321,8 @@ type Account struct {
 	Organisation string       `json:"organisation,omitempty" doc:"in whose name the key writes or wrote"`
 	Writer       chain.Writer `json:"writer,omitzero" doc:"set for a key of an organisation, also for one that is only proposed"`
 
-	StrandedAmount uint64 `json:"stranded_amount,omitempty" doc:"sum of its payments that wait behind the missing nonce next_nonce; its next transaction can release them"`
+	StrandedAmount uint64     `json:"stranded_amount,omitempty" doc:"sum of its payments that wait behind the missing nonce next_nonce; its next transaction can release them"`
+	Dropped        chain.Hash `json:"dropped,omitzero" doc:"id of its dropped transaction with the nonce next_nonce, if the node remembers one that can be submitted again; any other with that nonce forfeits it"`
 }
 
 // Account returns an account at the node's tip. An address that was never used has an empty one.

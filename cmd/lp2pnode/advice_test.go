@@ -23,7 +23,7 @@ var mayNameFlags = []string{
 	// The advice of a verdict.
 	"chain/record/*.go", "internal/recoveries/recoveries.go",
 	// Advice that crosses HTTP, where the caller gets only the text.
-	"api/admin.go", "api/auth.go", "api/organisations.go", "api/pool.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
+	"api/admin.go", "api/auth.go", "api/organisations.go", "internal/gapadvice/gapadvice.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
 	"node/admission.go", "internal/group/members/members.go", "node/mining_pause.go",
 	// The fixes of health checks and of doctor, and lines of the node's log.
 	"bootstrap/remembered.go", "bootstrap/wanted.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",

@@ -55,7 +55,7 @@ func (h *histories) recordFile(ctx context.Context, name string) bool {
 }
 
 // resumeFirst matches the advice with which send refuses a payment that could revive an earlier one.
-var resumeFirst = regexp.MustCompile(`could be paid as well: first run lp2pnode (record --resume \w+ --wait --key \w+)`)
+var resumeFirst = regexp.MustCompile(`could be paid as well.*? run lp2pnode (record --(?:resume \w+ --wait|text nonce-\d+) --key \w+)`)
 
 func (h *histories) pay(ctx context.Context, name string) bool {
 	line := "send files 1 --key payer --wait --text " + name

@@ -112,11 +112,11 @@ func TestPaymentOfTheNodeKeyContinuesWithoutAnImport(t *testing.T) {
 
 func TestAdvisedResumeKeepsTheNodeKey(t *testing.T) {
 	p := newMinerWithoutKeys(t)
-	p.succeed("send " + string(p.rich()) + " 30 --node-key")
+	dropped := hexID.FindString(p.succeed("send " + string(p.rich()) + " 30 --node-key"))
 	stranded := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7 --node-key"))
 	p.expire()
 	p.succeed("record --wait=false --node-key --resume " + stranded)
-	p.refuse("send "+string(p.rich())+" 1 --node-key", exitFailure, "record --resume "+stranded+" --wait --node-key")
+	p.refuse("send "+string(p.rich())+" 1 --node-key", exitFailure, "record --resume "+dropped+" --wait --node-key")
 }
 
 func TestNodeKeyOfAValidatorPays(t *testing.T) {

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -90,7 +89,9 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 	if r.useNodeKey {
 		return usagef("--node-key is only for --resume and --replace: sign a new record with one of your keys")
 	}
-	r.fillsGap = strings.HasPrefix(r.text, "nonce-")
+	if gapadvice.IsFiller(r.text) {
+		r.filler = r.text
+	}
 	q, err := r.newRequest(cmd, args)
 	if err != nil {
 		return err
@@ -274,13 +275,4 @@ func (r *recorder) needsNodeKey(ctx context.Context, id chain.Hash) bool {
 	}
 	status, err := r.sender.node.Transaction(ctx, id)
 	return err == nil && !status.Transaction.IsZero() && string(status.Transaction.From) == own.PeerID
-}
-
-// confirmContinued is confirmRelease for transactions that keep their nonces, so that only one with the missing nonce
-// can release payments.
-func (r *recorder) confirmContinued(ctx context.Context, txs []*chain.Transaction) error {
-	if !slices.ContainsFunc(txs, func(tx *chain.Transaction) bool { return tx.Nonce == r.surveyed.account.NextNonce }) {
-		return nil
-	}
-	return r.confirmRelease(ctx)
 }

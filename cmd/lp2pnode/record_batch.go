@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // batchFlags are the flags of record for archives and logs.
@@ -50,6 +51,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 		if sender, err = r.logSender(ctx); err != nil {
 			return err
 		}
+		ctx = sendhook.WithCommands(ctx, r.advisedCommands())
 		thing = "line"
 		r.warnOfBudgetForLog(ctx)
 	}
@@ -138,7 +140,7 @@ func (r *recorder) warnOfBudgetForLog(ctx context.Context) {
 // gives up early, so that the user hears of that. Package archive tries again.
 func (r *recorder) logSender(ctx context.Context) (*client.Sender, error) {
 	r.once = true
-	cfg := client.SenderConfig{RetryFor: 5 * time.Second}
+	cfg := client.SenderConfig{RetryFor: 5 * time.Second, KeepStranded: true}
 	if r.fee != "" {
 		fee, err := parseUnits(r.fee)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
 )
@@ -77,7 +78,8 @@ type sender struct {
 	once         bool   // see client.SendOptions
 	needsReceipt bool   // the command uses the receipt, even if its job writes none
 	continues    bool   // it resumes or replaces transactions, so the outbox has even a payment
-	fillsGap     bool   // it sends the record that a node advises for a missing nonce
+	filler       string // the text of its record, if that has the form that is advised for a missing nonce
+	isService    bool   // it runs unattended, so it asks no question about stranded payments
 	asNode       bool   // without --key, the node's own key signs
 	useNodeKey   bool   // --node-key
 
@@ -185,11 +187,17 @@ func (s *sender) nothingSent(ctx context.Context, err error) error {
 
 // resumeCommand returns the command that continues a record, or all.
 func (s *sender) resumeCommand(id string) string {
+	return s.advisedCommands().Resume(id)
+}
+
+// advisedCommands returns the flags with which an advised command uses the key and the node of this one.
+func (s *sender) advisedCommands() gapadvice.Commands {
 	flags := " --key " + string(s.key.Address()) + s.keys.nodeFlags()
+	commands := gapadvice.Commands{ResumeFlags: " --wait" + flags, FillFlags: flags}
 	if s.useNodeKey { // An imported copy of that key may have another outbox.
-		flags = s.keys.nodeKeyFlags(s.key.dataDir)
+		commands.ResumeFlags = " --wait" + s.keys.nodeKeyFlags(s.key.dataDir)
 	}
-	return fmt.Sprintf("lp2pnode record --resume %s --wait%s", id, flags)
+	return commands
 }
 
 // prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.
@@ -203,17 +211,15 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.loadKey(ctx, t); err != nil {
 		return s.nothingSent(ctx, err)
 	}
-	// The nonce of a continued transaction is known only when it has been found, and the Sender refuses a payment that could release others.
-	if !s.continues && t.Amount == 0 {
-		if err := s.confirmRelease(ctx); err != nil {
-			return err
-		}
+	mayRelease, err := s.mayRelease(ctx, t)
+	if err != nil {
+		return err
 	}
 	if err := s.confirmLastCoins(ctx, t); err != nil {
 		return err
 	}
 	s.name = s.surveyed.account.Organisation
-	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules}
+	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules, KeepStranded: !mayRelease}
 	if s.fee != "" {
 		cfg.Fee = new(t.Fee)
 	}
@@ -243,7 +249,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 	entry, err := s.keys.choose(s.keyName)
 	if isMissingKey(err) && isLocalNode(ctx, s.node, s.keyName) {
 		// Advice about an earlier transaction, also that of the node, names the key by its address.
-		if s.continues || s.fillsGap || s.asNode {
+		if s.continues || s.filler != "" || s.asNode {
 			return s.loadNodeKey(ctx, t)
 		}
 		return usagef("--key names the node's own key: to pay with it, run lp2pnode send with --node-key instead")

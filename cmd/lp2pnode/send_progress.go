@@ -35,7 +35,7 @@ type sendProgress struct {
 
 // watch runs a call of client.Sender with the options of the command, and shows its progress.
 func (s *sender) watch(ctx context.Context, total int, call func(context.Context, client.SendOptions) ([]client.Sent, error)) ([]client.Sent, error) {
-	ctx, stop := context.WithCancelCause(sendhook.WithResumeCommand(ctx, s.resumeCommand))
+	ctx, stop := context.WithCancelCause(sendhook.WithCommands(ctx, s.advisedCommands()))
 	defer stop(nil)
 	view := &sendProgress{waiter: newWaiter(s.keys.cli, s.node, chain.Hash{}), total: total, verbose: s.wait, changed: time.Now(), noted: time.Now()}
 	view.final, view.line.task = len(s.rules.Params.Validators) > 0, "recording"

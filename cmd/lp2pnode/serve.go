@@ -234,10 +234,11 @@ func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log
 // prepareSender unlocks the key and makes the Sender. If the key is in ssh-agent, a refusal makes all requests pause.
 func (s *serveCommand) prepareSender(ctx context.Context) (err error) {
 	var t chain.Transaction
+	s.sender.isService = true
 	if err := s.sender.prepare(ctx, &t); err != nil || !s.sender.key.inAgent {
 		return err
 	}
-	cfg := client.SenderConfig{Dir: s.sender.outboxDir(), Rules: s.sender.rules}
+	cfg := client.SenderConfig{Dir: s.sender.outboxDir(), Rules: s.sender.rules, KeepStranded: true}
 	if s.sender.fee != "" {
 		cfg.Fee = &t.Fee
 	}

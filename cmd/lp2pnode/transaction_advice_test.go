@@ -378,7 +378,7 @@ func TestOnlyATransactionWithTheMissingNonceWarnsThatItTakesIt(t *testing.T) {
 		"record --resume WAITING --wait=false": 0,
 		"record --replace DROPPED --fee 2":     1,
 		"record --resume DROPPED --wait=false": 1,
-		"record --text another --wait=false":   1,
+		"record --text nonce-0 --wait=false":   1,
 	} {
 		p := newPayer(t)
 		dropped := hexID.FindString(p.succeed("send " + string(p.rich()) + " 5"))

@@ -285,8 +285,9 @@ func (u *adviceTaker) advance() {
 }
 
 var (
-	fillsGap = regexp.MustCompile(`lp2pnode (record --text nonce-\d+ --key \w+)`)
-	ownText  = regexp.MustCompile(`which (records|pays .* with the text) "mine"`)
+	fillsGap  = regexp.MustCompile(`lp2pnode (record --text nonce-\d+ --key \w+)`)
+	closesGap = regexp.MustCompile(`lp2pnode (record --resume [^,]*), which completes the dropped transaction`)
+	ownText   = regexp.MustCompile(`which (records|pays .* with the text) "mine"`)
 )
 
 // followAdvice begins with tx, and takes the steps that the commands print. It returns all that they have printed.
@@ -304,11 +305,24 @@ func (u *adviceTaker) followAdvice() (story string) {
 		}
 		if fill := fillsGap.FindStringSubmatch(printed); fill != nil {
 			u.mine(u.address) // The node may ask for a fee.
-			story += "$ " + fill[1] + "\n" + u.succeed(fill[1])
+			story += u.closeGap(closesGap.FindStringSubmatch(printed), fill[1])
+			printed = closesGap.ReplaceAllString(printed, "")
 		}
 		line = u.nextStep(line, printed)
 	}
 	return story
+}
+
+// closeGap runs the advised resume of the dropped transaction, and the filler if there is none or it fails.
+func (u *adviceTaker) closeGap(resume []string, filler string) (story string) {
+	if resume != nil {
+		status, printed := u.run(u.t.Context(), resume[1]+" --wait=false")
+		story = "$ " + resume[1] + "\n" + printed
+		if status == exitSuccess {
+			return story
+		}
+	}
+	return story + "$ " + filler + "\n" + u.succeed(filler)
 }
 
 // nextStep returns the command to which an output leads, or "" if the user believes that nothing is left to do.

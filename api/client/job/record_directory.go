@@ -203,6 +203,11 @@ func (d *directory) sendChunk(ctx context.Context, chunk []*item) error {
 		err = nil // each has its own
 	}
 	for i, sent := range results {
+		isKeyHeldUp := client.CodeOf(sent.Err) == client.CodeReleasesPayments // Every further file would be refused too.
+		if sent.State == client.SendRefused && isKeyHeldUp {
+			err = cmp.Or(err, sent.Err)
+			continue
+		}
 		if sent.State == client.SendRefused {
 			d.leaveOut(chunk[i].path, d.explainSize(ctx, "it", sent.Err))
 			continue

@@ -2,25 +2,27 @@ package sendhook
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 )
 
-type resumeCommandKey struct{}
+type commandsKey struct{}
 
-// WithResumeCommand returns a context whose calls get from command the line that resumes a transaction. Their errors
-// and warnings then name a command that has the user's own flags.
-func WithResumeCommand(ctx context.Context, command func(id string) string) context.Context {
-	return context.WithValue(ctx, resumeCommandKey{}, command)
+// WithCommands returns a context whose calls advise these commands in their errors and warnings, so that the advice has
+// the user's own flags.
+func WithCommands(ctx context.Context, commands gapadvice.Commands) context.Context {
+	return context.WithValue(ctx, commandsKey{}, commands)
 }
 
-// ResumeCommand returns the command that resumes a transaction of a key.
-func ResumeCommand(ctx context.Context, key chain.Address, id chain.Hash) string {
-	if command, isSet := ctx.Value(resumeCommandKey{}).(func(string) string); isSet {
-		return command(id.String())
+// Commands returns the commands of WithCommands, or else those that name only a key and wait for a resume.
+func Commands(ctx context.Context, key chain.Address) gapadvice.Commands {
+	if commands, isSet := ctx.Value(commandsKey{}).(gapadvice.Commands); isSet {
+		return commands
 	}
-	return fmt.Sprintf("lp2pnode record --resume %s --wait --key %s", id, key)
+	commands := gapadvice.ForKey(key)
+	commands.ResumeFlags = " --wait" + commands.ResumeFlags
+	return commands
 }
 
 type confirmKey struct{}
