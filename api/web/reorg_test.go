@@ -152,6 +152,7 @@ func TestRecordBehindAGapSaysWhatFillsIt(t *testing.T) {
 	b.awaitText(".said", "It is in block 2")
 	s.reorg()
 	b.awaitText(".said", advice)
+	b.awaitText(".said", "forfeits the dropped transaction "+payment.ID().String()[:6])
 	b.view("#/pool")
 	b.awaitText(".caution", advice)
 	b.view(eval[string](b, `document.querySelector('tbody a[href^="#/tx/"]').getAttribute("href")`))

@@ -39,9 +39,9 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string, found_by?: string, seen_by_mdns?: boolean,
  *   events?: {event: string, reason: string, detail?: string, at: string, times: number}[]}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
- * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,
- *   height: number, index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string,
- *   transaction?: Transaction, behind_code?: string}} TxStatus
+ * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean, dropped?: string},
+ *   included?: {block: string, height: number, index: number, confirmations: number, final?: boolean},
+ *   replaced_by?: string, detail?: string, transaction?: Transaction, behind_code?: string}} TxStatus
  * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string,
  *   transaction?: Transaction, organisation?: string}} HistoryEntry
  * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
@@ -54,7 +54,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string, decided?: Vote[]}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
- *   organisation?: string, writer?: Writer, stranded_amount?: number}} Account
+ *   organisation?: string, writer?: Writer, stranded_amount?: number, dropped?: string}} Account
  * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer
  * @typedef {{name: string, administrator?: string}} Organisation a removed one has no administrator
  * @typedef {{voter: string, organisation: string, administrator?: string}} Proposal

@@ -342,7 +342,7 @@ function transactionFacts(tx, from, me) {
 function position({ pending, included: at, transaction }, validators) {
   const mined = ifMined("mined", "included");
   if (pending?.waiting) {
-    return `It cannot be ${mined} yet: an earlier transaction of its sender is missing. ${howToFill(transaction?.from === ownAddress())}`;
+    return `It cannot be ${mined} yet: an earlier transaction of its sender is missing. ${howToFill(transaction?.from === ownAddress(), pending.dropped)}`;
   }
   if (pending?.position === 0) return `It is the next to be ${mined}.`;
   if (pending) return `${plural(pending.position, "transaction")} would be ${mined} before it.`;
@@ -369,10 +369,10 @@ export async function showPool(app, main, _args, signal) {
       h("p", { class: "lead" },
         `${plural(pool.count, "transaction")}, ${bytes(pool.bytes)}.`,
         pool.count > 100 && " The first 100:"),
-      (pool.gaps ?? []).map((/** @type {{from: string, nonce: number, stranded: number, fix: string}} */ gap) =>
+      (pool.gaps ?? []).map((/** @type {{from: string, nonce: number, stranded: number, dropped?: string, fix: string}} */ gap) =>
         h("p", { class: "caution note" }, `Nonce ${gap.nonce} of `, senderLink(gap.from),
           ` is missing, which holds up ${plural(gap.stranded, "transaction")}; ${gap.fix}`,
-          gap.from === ownAddress() && [h("br"), "This browser has that key, so you need no command. ", howToFill(true)])),
+          gap.from === ownAddress() && [h("br"), "This browser has that key, and cannot resume a transaction. ", howToFill(true, gap.dropped)])),
       pool.count > 0 && transactionTable("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
         pool.transactions.map((/** @type {any} */ e) => [
           h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")),

@@ -22,6 +22,7 @@ import { confirmRelease, howToFill } from "./stranded.js";
 
 const MAX_FEE_PER_BYTE = 10;
 const TRANSACTION_BYTES = 300; // without its data
+const BEHIND_GAP = "No block can take it yet, because an earlier transaction of your key is missing.";
 
 /** The node cannot tell yet whether an earlier record still holds. */
 class Held extends Error {}
@@ -185,7 +186,7 @@ export class Sender {
       if (!included && !pending && !placed.entry) return false;
       if (!included && !taken && (!pending || pending.waiting)) await this.submit(placed, account);
       if (included) report(`It is in block ${count(included.height)}, which is not ${status.final ? "final" : "settled"} yet.`);
-      else if (pending?.waiting) report(`No block can take it yet, because an earlier transaction of your key is missing. ${howToFill(true)}`, true);
+      else if (pending?.waiting) report(`${BEHIND_GAP} ${howToFill(true, pending.dropped)}`, true);
       else report("It is waiting for a block.");
       return undefined;
     });
