@@ -12,6 +12,12 @@ import (
 // latestReorgs is how many reorgs are read. Each costs a request, because a node has no index of reverted transactions.
 const latestReorgs = 10
 
+// SearchLimits says how far FindLost looks. The limits within a reorg are those of client.Reorg.Transactions.
+func SearchLimits() string {
+	return fmt.Sprintf("the search for lost transactions covers only the last %d reorgs, and of each only the first 1,000 transactions "+
+		"of its last 200 reverted blocks", latestReorgs)
+}
+
 // ReorgNode is the part of a client.Client that Reorgs and FindLost need.
 type ReorgNode interface {
 	Reorgs(ctx context.Context, limit int) ([]client.Reorg, error)
