@@ -29,8 +29,9 @@ func TestForksAndTxDescribeALostPayment(t *testing.T) {
 		d.want("tx "+ref, exitSuccess, id+"\nstate +replaced\n.*out of block 2. "+sentences)
 		d.want("tx --json "+ref, exitSuccess, `"state": "replaced",.*"reverted": .*`+fields)
 	}
-	d.want("tx "+strings.Repeat("0", 12), exitFailure, "no transaction at .* matches")
-	d.want("tx "+strings.Repeat("1", 64), exitFailure, "does not know transaction")
+	const limits = ".*only the last 10 reorgs.*first 1,000 transactions of its last 200 reverted blocks"
+	d.want("tx "+strings.Repeat("0", 12), exitFailure, "no transaction at .* matches"+limits)
+	d.want("tx "+strings.Repeat("1", 64), exitFailure, "does not know transaction"+limits)
 }
 
 func TestTxDoesNotDoubtTheIDOfAPaymentWhoseCoinsWereReverted(t *testing.T) {

@@ -104,7 +104,7 @@ what has become of it.`,
 		if report.Reverted != nil {
 			return withAdvice(fmt.Errorf("the node at %s has lost transaction %s in a reorg", node.Redacted(), id))
 		}
-		return withAdvice(fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api", node.Redacted(), id))
+		return withAdvice(fmt.Errorf("the node at %s does not know transaction %s, but %s: check the id, or ask another node with --api", node.Redacted(), id, payments.SearchLimits()))
 	})
 }
 
@@ -130,12 +130,12 @@ func newTxReport(ctx context.Context, node *client.Client, status *client.TxStat
 }
 
 // lostTransactionID expands an abbreviation among the transactions that the latest reorgs have lost, which the node's own
-// search leaves out. If there is none, it returns noMatch.
+// search leaves out. If there is none, it returns noMatch with the limits of this search.
 func (c *cli) lostTransactionID(ctx context.Context, node *client.Client, text string, noMatch error) (chain.Hash, error) {
 	pattern, _ := abbrev.Parse(abbrev.Transaction, text) // The node has searched for it already.
 	lost, err := payments.FindLost(ctx, node, func(id chain.Hash) bool { return pattern.Matches(id.String()) })
 	if len(lost) == 0 {
-		return chain.Hash{}, cmp.Or(err, noMatch)
+		return chain.Hash{}, cmp.Or(err, fmt.Errorf("%w; %s", noMatch, payments.SearchLimits()))
 	}
 	result := abbrev.Result{Complete: true}
 	for _, tx := range lost {
