@@ -96,15 +96,15 @@ func (w *commandWalk) try(newTree func(*cli) *cobra.Command, cmd *cobra.Command,
 	return out.text.String(), requests
 }
 
-// checkVariables returns how a command escapes the rule for misspelt variables, or "".
+// checkVariables returns how a command escapes the rule for unknown variables, or "".
 func (w *commandWalk) checkVariables(newTree func(*cli) *cobra.Command, cmd *cobra.Command) string {
 	output, requests := w.try(newTree, cmd, "LP2P_DATADIR=ledger")
 	takesNode := cmd.Flags().Lookup("api") != nil || len(requests) > 0
 	switch {
-	case takesNode && !strings.Contains(output, "LP2P_DATA_DIR, or else unset it"):
-		return "ignores a misspelt variable: " + output
+	case takesNode && !strings.Contains(output, "the variable LP2P_DATADIR is not a setting"):
+		return "ignores an unknown variable: " + output
 	case len(requests) > 0 && cmd.CommandPath() != "lp2pnode doctor":
-		return fmt.Sprintf("asks its node despite a misspelt variable: %q", requests)
+		return fmt.Sprintf("asks its node despite an unknown variable: %q", requests)
 	}
 	return ""
 }
@@ -138,7 +138,7 @@ func (w *commandWalk) checkRecoveries(newTree func(*cli) *cobra.Command, cmd *co
 	return ""
 }
 
-func TestEveryCommandRefusesMisspeltVariablesAndUnnamedRecoveries(t *testing.T) {
+func TestEveryCommandRefusesUnknownVariablesAndUnnamedRecoveries(t *testing.T) {
 	w := newCommandWalk(t)
 	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
 		if strings.HasPrefix(cmd.CommandPath(), "lp2pnode completion") { // These are cobra's, and write to the test's own output.

@@ -146,8 +146,8 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		if err := c.refuseRepeatedAPI(cmd); err != nil {
 			return err
 		}
-		if mustRefuseMisspeltVariables(cmd) {
-			if err := c.settings.refuseMisspeltVariables(); err != nil {
+		if mustRefuseUnknownVariables(cmd) {
+			if err := c.settings.refuseUnknownVariables(); err != nil {
 				return err
 			}
 		}

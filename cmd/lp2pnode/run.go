@@ -38,7 +38,7 @@ func newRun(c *cli) *cobra.Command {
 // that it writes nothing if one of them is taken.
 func runNode(ctx context.Context, c *cli) error {
 	processOf(ctx).startService(reloadingService)
-	if err := c.settings.refuseMisspeltVariables(); err != nil {
+	if err := c.settings.refuseUnknownVariables(); err != nil {
 		return err
 	}
 	o, err := c.settings.options()

@@ -70,9 +70,6 @@ func hasChallenge(r *http.Request) bool { return r.Header.Get(token.ChallengeHea
 // prepareAddress opens the API's address, which is nil if the API is off. It checks the data directory first, so that
 // a second node is told about the directory and not about the port. It writes nothing.
 func (c *cli) prepareAddress(ctx context.Context, o *options, log *slog.Logger) (*apiAddress, error) {
-	for _, name := range c.settings.unknownVariables() {
-		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
-	}
 	if why := c.settings.whySettingsAreReplaced(o.node.DataDir); why != "" {
 		log.Warn("some settings have no effect", "reason", why, "fix", replacedSettingsFix)
 	}

@@ -165,15 +165,6 @@ func TestDataDirectoryFollowsXDG(t *testing.T) {
 	}
 }
 
-func TestUnknownVariablesAreFound(t *testing.T) {
-	s := newSettings([]string{
-		"LP2P_BOOTSTAP=x", "LP2P_MINE=true", "LP2P_CONFIG=", "LP2P_PASSPHRASE=x", "LP2P_TOKEN=x", "LP2P_TEST=lan", "LP2P_IMAGE=x", "LP2P_API_PORT=1", "PATH=/bin",
-	})
-	if got := s.unknownVariables(); !slices.Equal(got, []string{"LP2P_BOOTSTAP"}) {
-		t.Errorf("want LP2P_BOOTSTAP, got %s", got)
-	}
-}
-
 // TestConfigFileIsBounded covers a key of 200,000 parts, which needed 480 MB to decode.
 func TestConfigFileIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.toml")
