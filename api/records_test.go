@@ -52,6 +52,7 @@ func TestVerdictOfTheAPISaysThatARecordIsWithdrawn(t *testing.T) {
 	data, err := record.Record{Subject: id.String(), Withdrawn: true}.Encode()
 	n.add(t, n.sign(1, chain.Transaction{Nonce: 1, Data: data}))
 	n.mine(t, testAddress)
+	n.grow(t, n.ledger.Tip(), "", client.SettledConfirmations)
 	receipt, errReceipt := c.Receipt(t.Context(), id)
 	if err := errors.Join(err, errReceipt); err != nil {
 		t.Fatal(err)

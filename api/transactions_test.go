@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
@@ -235,11 +236,16 @@ func TestChangedReceiptIsInvalid(t *testing.T) {
 	if err != nil || !bytes.Equal(receipt.Canonical(), raw) {
 		t.Fatalf("the client got %+v, %v", receipt, err)
 	}
+	n.grow(t, n.ledger.Tip(), "", 3)
+	if v, err := c.VerifyReceipt(t.Context(), raw); err != nil || v.Proved || v.Code != record.CodeNodeLacksBlock {
+		t.Errorf("want no proof with five confirmations; got %+v, %v", v, err)
+	}
+	n.grow(t, n.ledger.Tip(), "", 1)
 	v, err := c.VerifyReceipt(t.Context(), raw)
 	if err != nil || !v.Proved || v.Transaction != tx.ID() || v.Height != 1 || v.Tip != tip.Cursor() || v.Detail == "" {
 		t.Fatalf("got %+v, %v", v, err)
 	}
-	n.grow(t, parent, "another branch", 2) // reverts the tip of the receipt
+	n.grow(t, parent, "another branch", 6) // reverts the tip of the receipt
 	if v, err = c.VerifyReceipt(t.Context(), raw); err != nil || v.Proved {
 		t.Errorf("want a consistent receipt of a reverted branch; got %+v, %v", v, err)
 	}

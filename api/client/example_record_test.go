@@ -10,7 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// A program signs a record, submits it, waits for two confirmations and gets its receipt,
+// A program signs a record, submits it, waits for six confirmations and gets its receipt,
 // which others can verify without a node.
 func ExampleClient_Submit() {
 	c, stop, err := startMiner()
@@ -32,12 +32,12 @@ func ExampleClient_Submit() {
 		fmt.Println(err)
 		return
 	}
-	status, err := c.WaitFor(ctx, id, 2, nil)
+	status, err := c.WaitFor(ctx, id, client.SettledConfirmations, nil)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println(status.State, "with two confirmations:", status.Included.Confirmations >= 2)
+	fmt.Println(status.State, "with six confirmations:", status.Included.Confirmations >= 6)
 
 	receipt, err := c.Receipt(ctx, id)
 	if err != nil {
@@ -52,7 +52,7 @@ func ExampleClient_Submit() {
 	fmt.Println("the receipt proves the record:", verdict.Transaction == id)
 	fmt.Println("this node's chain contains it:", verdict.Proved)
 	// Output:
-	// included with two confirmations: true
+	// included with six confirmations: true
 	// the receipt proves the record: true
 	// this node's chain contains it: true
 }

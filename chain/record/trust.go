@@ -22,6 +22,7 @@ type (
 		other chain.Hash    // that the node has in its place
 	}
 	nodeBehind struct{} // the node has the last block, but cannot vouch for it
+	unsettled  struct{} // the node has the last block, but a short reorg may still drop the record
 )
 
 // checkTrust compares the receipt with all that the user trusts. Witnesses only see that a log grows,
@@ -57,8 +58,10 @@ func (r *report) findAnchor() {
 		r.add(NotProved, CodeNodeLacksBlock, nodeBehind{})
 	case node != nil && node.Block != tip.Hash:
 		r.add(NotProved, CodeNodeLacksBlock, nil)
-	case node != nil && r.isOpen() && node.Behind && (r.hasValidators() || !node.RecordFinal): // without validators, the record counts as settled
+	case node != nil && node.Behind && !r.isSettled():
 		r.add(NotProved, CodeNodeLacksBlock, nodeBehind{})
+	case node != nil && !r.hasValidators() && !r.isSettled():
+		r.add(NotProved, CodeNodeLacksBlock, unsettled{})
 	case node != nil:
 		r.accept(byNode)
 	case r.certified:
@@ -72,6 +75,10 @@ func (r *report) findAnchor() {
 
 // isOpen reports whether neither the node nor a certificate shows that the last block is final.
 func (r *report) isOpen() bool { return !r.Node.Final && !r.certified }
+
+// isSettled reports whether no reorg is to be expected that drops the record. Without validators, the confirmations
+// of the record's own block are enough.
+func (r *report) isSettled() bool { return !r.isOpen() || !r.hasValidators() && r.Node.RecordFinal }
 
 // contradiction returns a block of the receipt in whose place the node has another final one. A
 // forger chooses the height of the tip, so the block of the record counts too.

@@ -81,7 +81,8 @@ type Options struct {
 }
 
 // Node is what a node knows about the two blocks of a receipt. [ParseReceipt] gives the heights to
-// ask for. On a chain without validators, a block with 6 confirmations counts as final.
+// ask for. On a chain without validators, a block with 6 confirmations counts as final, and the node proves
+// no record that has fewer.
 type Node struct {
 	Name    string       // for messages, such as "the node at http://127.0.0.1:9471"
 	Genesis *chain.Rules // of its chain; required

@@ -130,6 +130,30 @@ func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 	}
 }
 
+func TestNodeProvesNoMinedRecordBeforeItIsSettled(t *testing.T) {
+	for _, row := range []struct {
+		consensus string
+		isSettled bool
+		want      record.Code
+	}{
+		{"pow", false, record.CodeNodeLacksBlock},
+		{"pow", true, record.CodeValid},
+		{"authority", false, record.CodeValid},
+	} {
+		b := newBranch(params("union", row.consensus), 3, sender, "a text")
+		r := b.receipt(0, 3)
+		o := record.Options{Node: &record.Node{Genesis: b.rules, Block: r.Tip.Hash, RecordBlock: r.Header.Hash, RecordFinal: row.isSettled}}
+		got := record.Verify(r.Canonical(), o)
+		if got.Code != row.want || strings.Contains(got.Summary, "fewer than 6 confirmations") != (got.Result == record.NotProved) {
+			t.Errorf("%+v: got %s (%s)", row, got, got.Code)
+		}
+		o.Trust = &r.Tip.Hash
+		if got := record.Verify(r.Canonical(), o); got.Result != record.Valid {
+			t.Errorf("%+v, with a trusted hash: got %s", row, got)
+		}
+	}
+}
+
 func TestATrustedBlockThatTheReceiptDoesNotReachProvesNothing(t *testing.T) {
 	b := newBranch(params("union", "authority"), 4, sender, "a text")
 	r := b.receipt(0, 3, 1, 2, 3)

@@ -53,8 +53,10 @@ function contradiction(r, blocks, trusted) {
 /** @param {Report} report @param {Decoded} v @param {Blocks} blocks */
 function compareBlocks(report, v, blocks) {
   const { header, tip, behind } = blocks;
-  const settled = tip.final || v.final || !v.genesis?.validators && header.final;
-  if (tip.hash !== v.receipt.tip.hash || behind && !settled) report.add(NOT_PROVED, "node_lacks_block", blocks);
+  const isMined = !v.genesis?.validators;
+  const isSettled = tip.final || v.final || isMined && header.final;
+  const mustBeSettled = isMined || Boolean(behind);
+  if (tip.hash !== v.receipt.tip.hash || mustBeSettled && !isSettled) report.add(NOT_PROVED, "node_lacks_block", blocks);
   else acceptAnchor(report, v, "node");
 }
 

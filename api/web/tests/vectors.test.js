@@ -157,6 +157,14 @@ test("a node that is behind vouches for no status, and for no block that is not 
   }
 });
 
+test("a node proves no mined record that has fewer than six confirmations", async (t) => {
+  const v = vectorOf(singles[1], "right: a mined record"); // its record is in block 1
+  const fresh = await judgeAtNode(t, singles[1], v, { "/v1/status": { height: 5 } });
+  assert.deepEqual([fresh.result, fresh.code], ["NOT PROVED YET", "node_lacks_block"]);
+  assert.match(fresh.summary, /fewer than 6 confirmations/);
+  assert.equal((await judgeAtNode(t, singles[1], v, { "/v1/status": { height: 6 } })).result, "VALID");
+});
+
 test("without the node's answer, not even a genesis file of the user proves a receipt", async (t) => {
   const [c] = singles;
   const v = vectorOf(c, "right: with its file");
