@@ -197,14 +197,16 @@ func (r *reader) prepareAuditing() {
 	r.output("mkdir logs && lp2pnode genesis new union.json --chain-id union --consensus authority --interval 200ms --validator " + defaultData + " --public --organisation north=" + key)
 	r.start("lp2pnode --genesis union.json")
 	r.set("KEY", key)
-	r.set("SINCE", "2020")
 	follower := r.launch("lp2pnode record logs/app.log --lines --follow --subject app-log --receipt app.jsonl")
 	defer r.end(&follower)
 	for day := range 3 {
 		r.output(fmt.Sprintf("cd logs && touch app.log && mv app.log app.log-2026030%d && seq %[1]d 9 > app.log", day))
 		nodetest.Await(r.t, "the receipts of a log", func() bool { return provedLines(filepath.Join(r.dir, "app.jsonl")) == uint64(10-day) })
-		if day == 1 {
-			r.set("UNTIL", time.Now().Format("2006-01-02T15:04:05.000Z07:00"))
+		switch now := time.Now().Format("2006-01-02T15:04:05.000Z07:00"); day {
+		case 0: // The series has to begin before the period.
+			r.set("SINCE", now)
+		case 1:
+			r.set("UNTIL", now)
 		}
 	}
 }

@@ -22,10 +22,11 @@ const (
 	CodeNotFinal     record.Code = "not_final"     // a receipt has no certificate
 	CodePeriodOpen   record.Code = "period_open"   // nothing shows that the evidence reaches an end of the period
 
-	CodeStartUnproved record.Code = "start_unproved" // nothing proves which log a log follows
-	CodeEndUnproved   record.Code = "end_unproved"   // nothing proves that a log was rotated
-	CodeNoSuccessor   record.Code = "no_successor"   // a log has ended, and the next one has no start
-	CodeLogUnrecorded record.Code = "log_unrecorded" // a file is named like the logs, and no receipt file has its lines
+	CodeBegunInPeriod record.Code = "begun_in_period" // the first log of the series began after the period did
+	CodeStartUnproved record.Code = "start_unproved"  // nothing proves which log a log follows
+	CodeEndUnproved   record.Code = "end_unproved"    // nothing proves that a log was rotated
+	CodeNoSuccessor   record.Code = "no_successor"    // a log has ended, and the next one has no start
+	CodeLogUnrecorded record.Code = "log_unrecorded"  // a file is named like the logs, and no receipt file has its lines
 
 	// VALID with a reservation
 	CodeOtherSender record.Code = "other_sender" // there are also receipts of other keys
@@ -35,7 +36,6 @@ const (
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
 	CodeLogAmbiguous record.Code = "log_ambiguous" // one of several identical logs has no file, and it may be one of the period; NOT PROVED YET if the other is later
 
-	CodeBegunInPeriod      record.Code = "begun_in_period"      // the first log of the series began after the period did
 	CodeLateLinesUnchecked record.Code = "late_lines_unchecked" // a receipt file that would show the removal of late lines is not there
 	CodeLogUnordered       record.Code = "log_unordered"        // the names of two files have no order, so a swap would not show
 	CodeOtherFile          record.Code = "other_file"           // a file has the content of no recorded log
@@ -138,11 +138,12 @@ func (all *findings) passOn(v *record.BatchVerdict, about Finding, answered ...r
 // are not listed, which keep the order in which they were found.
 var precedence = []record.Code{
 	CodeNoValidators, record.CodeDamaged,
+	CodeBegunInPeriod, // Monitors put up with codes such as log_grown, which must not hide it.
 	"",
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
 	CodeLogMisnamed, CodeLogContinued, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent, CodeUnaccounted,
-	CodeBegunInPeriod, record.CodeLedgerEnded, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeKeyBeganEarlier, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
+	record.CodeLedgerEnded, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeKeyBeganEarlier, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

@@ -144,12 +144,16 @@ func TestANodeShowsALaterBranchOfALog(t *testing.T) {
 }
 
 func TestAnotherKeyWithTheNameIsAnotherSeriesAndNoRestart(t *testing.T) {
-	playCase(t, "rename:1 write new-key:2 write", func(o oracle, h *history) {
-		for _, q := range []question{{home: 0, since: 1, node: true}, {home: 1, node: true}, {home: 1, since: 1, node: true}} {
+	playCase(t, "rename:1 write new-key:2 write write", func(o oracle, h *history) {
+		for _, q := range []question{{home: 0, since: 1, node: true}, {home: 1, node: true}} {
 			v := h.verdict(q, unedited)
 			o.want(v, audit.CodeOtherSeries)
 			says(o.T, v.Summary, fmt.Sprint("of another series of ", h.homes[1-q.home].from()))
 		}
+		spanning := h.verdict(question{home: 1, since: 1, node: true}, unedited)
+		expect(o.T, spanning.Verdict, record.NotProved, audit.CodeBegunInPeriod, audit.CodeOtherSeries)
+		onlyAnEnd := h.verdict(question{home: 1, until: 4, node: true}, unedited)
+		expect(o.T, onlyAnEnd.Verdict, record.Valid, audit.CodeOtherSeries)
 	})
 }
 

@@ -60,10 +60,11 @@ func TestLinesWithoutAReceiptAccountForNoFile(t *testing.T) {
 	expect(t, r.save().verify(t, days(3, 3)).Verdict, record.Valid, audit.CodeOtherFile)
 }
 
-func TestASeriesThatBeginsWithinThePeriodHasAWarning(t *testing.T) {
+func TestASeriesThatBeginsWithinThePeriodDoesNotProveIt(t *testing.T) {
 	r := newRecorder(t, "dateext").record(2).save()
 	v := r.verify(t, days(0, 1))
-	expect(t, v.Verdict, record.Valid, audit.CodeBegunInPeriod)
+	expect(t, v.Verdict, record.NotProved, audit.CodeBegunInPeriod)
+	expect(t, r.verify(t, audit.Period{Since: v.Findings[0].Until, Until: days(0, 1).Until}).Verdict, record.Valid)
 	says(t, v.Basis, "between 28 Feb 2026 00:00:00 UTC and 1 Mar 2026 23:59:59 UTC")
 }
 
