@@ -101,7 +101,7 @@ const commandsThatAsk = `account; approve LINE; ban add PEER; ban list; ban remo
 	organisation list; organisation remove east; organisation replace-key LINE; peers; peers forget all; pool; receipt HASH
 	receipt pack @receipt --proof @proof.html; record --text secret; record @file --lines --follow --receipt @log; record --resume all
 	records; records --follow; send PEER 1; serve --address 127.0.0.1:0 --token-file @token; status; status --ready; token add anna; token list
-	token revoke anna; tx HASH; validator adopt 2; validator bond 1; validator list; validator nominate PEER; validator propose PEER
+	token revoke anna; tx HASH --wait 1; tx HASH; validator adopt 2; validator bond 1; validator list; validator nominate PEER; validator propose PEER
 	validator recover --validator PEER --out @recovery; validator unbond 1; validator withdraw; verify @receipt; watch; withdraw name
 	writer add LINE; writer list; writer request north; writer revoke PEER`
 

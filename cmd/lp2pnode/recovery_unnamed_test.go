@@ -90,6 +90,7 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		h.check(os.WriteFile(filepath.Join(h.dir, "genesis.json"), h.nodes[0].Rules().Params.Canonical(), 0o600))
 		h.check(os.WriteFile(filepath.Join(h.dir, "report"), []byte("report"), 0o600))
 		d.want("record @report --subject diploma --key files --receipt @report.json"+lone, exitSuccess, "")
+		id := d.last
 		d.want("record @app.log --lines --key log --receipt @app.jsonl"+lone, exitSuccess, "")
 		var key struct{ From string }
 		_, out, _ := execute(t, h.env, "verify", filepath.Join(h.dir, "report.json"), "--json", "--api", "off")
@@ -140,6 +141,9 @@ func TestNoUnnamedRecoveryCounts(t *testing.T) {
 		d.want("verify --html --predecessor @genesis.json --recovery "+strings.Repeat("1", 64)+lone, exitUsage, "a recovery that you have not named")
 		d.want("verify --html"+lone+named, exitSuccess, "<html")
 		d.want("records"+lone, exitSuccess, "diploma")
+		d.want("tx "+id+lone, exitSuccess, "included")
+		d.want("tx "+id+" --wait final"+lone, exitFailure, "a recovery that you have not named, "+r.hash.String())
+		d.want("tx "+id+" --wait final"+lone+named, exitSuccess, "included")
 		publish := "checkpoint publish @www --origin north.example.org/union --log-key @log.key --once" + lone
 		d.want(publish, exitFailure, "a recovery that you have not named, "+r.hash.String())
 		d.want(publish+named, exitSuccess, "")

@@ -31,7 +31,7 @@ command also shows its amount, both parties and its text.
 With --wait, the command waits until the transaction has the given number of confirmations, or until
 it is finalized. On a chain with validators, no node ever reverts a finalized block. Under rules 2,
 confirmations count only once the block is finalized. The command fails if the transaction is
-replaced, expires or is unknown to the node.
+replaced, expires or is unknown to the node, or if the node has a recovery that you have not named.
 
 Do not send such a transaction again, because it may still reach the chain. The command shows how to
 resume it instead, which cannot make a second copy. The resume completes the transaction, or says
@@ -40,7 +40,12 @@ what has become of it.`,
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
-	return c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, args []string) error {
+	cmd.PreRun = func(*cobra.Command, []string) {
+		if until == "" && !cmd.Flags().Changed("recovery") { // With --wait, the exit status is a judgement.
+			onlyReads(cmd)
+		}
+	}
+	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		ctx, isRefused := chainview.WatchRefusal(waitWhileBehind(ctx))
 		if until != "" {
 			var err error
