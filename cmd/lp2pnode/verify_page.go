@@ -53,15 +53,20 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	if node == nil {
 		return nil, err
 	}
+	checkChain := v.demandChain(node)
 	ctx, _ = guard.Only(ctx, v.recoveries...)
 	status, err := node.Status(ctx)
 	isAbsent := err != nil && ctx.Err() == nil && !errors.Is(err, recoveries.ErrOther)
-	if isAbsent && !v.options.given("api") && !v.options.given("data-dir") {
+	isRequired := v.options.given("api") || v.options.given("data-dir") || v.hasToken()
+	if isAbsent && !isRequired {
 		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the browser verifier knows no chain: its users have to compare a hash\n", node.Redacted())
 		return nil, err
 	}
 	if err != nil {
 		return nil, err
+	}
+	if err := checkChain(status.Genesis); err != nil {
+		return nil, fmt.Errorf("cannot use the node at %s: %w", node.Redacted(), err)
 	}
 	if !status.Synced {
 		return nil, fmt.Errorf("the node at %s is still catching up: try again when lp2pnode status says that it is synced", node.Redacted())

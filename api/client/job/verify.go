@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
@@ -38,8 +39,12 @@ type VerifyOptions struct {
 	// MayKeepOtherChain means that Client was not chosen for this receipt. If the receipt leads to Trust, but is not signed for
 	// the chain of Client, the result is then NotProved instead of NotValid.
 	MayKeepOtherChain bool
+	// CheckChain, if not nil, gets the genesis hash of Client. If it returns an error, that node proves nothing, and the
+	// result is at best NotProved. It is not called for a receipt of one of Predecessors.
+	CheckChain func(genesis chain.Hash) error
 	// LocalNodes are nodes that you trust, but do not require. The first one that answers, and is up to date on the chain of
-	// the receipt, takes the place of Client, and is asked even with IfNeeded.
+	// the receipt, takes the place of Client, and is asked even with IfNeeded. If there is none, a node that refuses
+	// the Token of its client does so, because it may know of a stolen key.
 	LocalNodes []*client.Client
 	// PreferChain lets Verify call that method of Client with the ledger of the receipt, which is Genesis or one of
 	// Predecessors. Set it if Client has sent no request yet, and may have nodes of several ledgers.

@@ -2,6 +2,7 @@ package job_test
 
 import (
 	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -192,5 +193,46 @@ func TestChosenLocalNodeBecomesTheRequiredOne(t *testing.T) {
 	o = job.VerifyOptions{Genesis: e.rules, IfNeeded: true, LocalNodes: []*client.Client{behind}}
 	if o.ChooseLocalNode(t.Context()); o.Client != nil || !o.IfNeeded || o.LocalNodes != nil {
 		t.Errorf("without one, got %+v", o)
+	}
+}
+
+func TestLocalNodeThatRefusesItsTokenIsNotPassedOver(t *testing.T) {
+	e := newExample(t)
+	unfit := e.node(nodeState{isOfOtherChain: true})
+	unfit.Token = "accepted"
+	for _, path := range []string{"/", "/v1/status", "/v1/records"} {
+		refusing := e.node(nodeState{refuses: path})
+		refusing.Token = "revoked"
+		o := job.VerifyOptions{Genesis: e.rules, IfNeeded: true, LocalNodes: []*client.Client{unfit, refusing}}
+		if v := e.want(path, o, record.NotProved, record.CodeNodeSilent); !strings.Contains(v.Summary, "token") {
+			t.Errorf("%s: the verdict does not mention the token: %s", path, v)
+		}
+		o.LocalNodes = append(o.LocalNodes, e.node(nodeState{}))
+		e.want(path+", beside a fit node", o, record.Valid, record.CodeValid)
+	}
+}
+
+func TestNodeWhoseChainIsRefusedProvesNothing(t *testing.T) {
+	e := newExample(t)
+	only := func(rules *chain.Rules) func(chain.Hash) error {
+		return func(genesis chain.Hash) error {
+			if genesis != rules.Genesis().Hash {
+				return errors.New("it is not the demanded chain")
+			}
+			return nil
+		}
+	}
+	for _, ifNeeded := range []bool{false, true} {
+		o := job.VerifyOptions{Client: e.node(nodeState{}), IfNeeded: ifNeeded, CheckChain: only(e.rules)}
+		e.want("the demanded chain", o, record.Valid, record.CodeValid)
+		o.CheckChain = only(e.other)
+		if v := e.want("another chain", o, record.NotProved, record.CodeNoTrust); !strings.Contains(v.Basis, "not the demanded chain") {
+			t.Errorf("the basis lacks the reason: %s", v.Basis)
+		}
+		o.Predecessors = []*chain.Rules{e.rules}
+		o.Current = true
+		e.want("a predecessor", o, record.Valid, record.CodePredecessor)
+		o = job.VerifyOptions{Client: e.node(nodeState{isOfOtherChain: true}), IfNeeded: ifNeeded, CheckChain: only(e.rules)}
+		e.want("a genuine receipt", o, record.NotProved, record.CodeNoTrust)
 	}
 }

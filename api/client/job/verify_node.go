@@ -43,6 +43,11 @@ func (o *VerifyOptions) preferChain(ledger *chain.Rules) {
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 	o.preferChain(signedfor.Chain(r.Transaction, o.Predecessors...))
 	node, err := askAboutBlocks(ctx, o.Client, r)
+	if refusal := o.refuseChain(node, r); refusal != nil {
+		facts.Unanswered.Node = refusal
+		facts.Unanswered.Standing = refusal
+		return
+	}
 	if node != nil {
 		node.Predecessor = predecessorOf(ctx, o.Client, node.Genesis, r)
 	}
@@ -90,6 +95,14 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
 		}
 	}
+}
+
+// refuseChain returns the error of CheckChain about a node, which may be nil.
+func (o *VerifyOptions) refuseChain(node *record.Node, r *chain.Receipt) error {
+	if node == nil || o.CheckChain == nil || signedfor.Chain(r.Transaction, o.Predecessors...) != nil {
+		return nil
+	}
+	return o.CheckChain(node.Genesis.Genesis().Hash)
 }
 
 // markDenied lets a verdict tell a node that refuses the client's credentials from one that is silent.

@@ -55,6 +55,7 @@ func verifyReceipt(ctx context.Context, name string, receipt []byte, o job.Verif
 		Checkpoints: o.Checkpoints,
 		Client:      o.Client,
 		IfNeeded:    o.IfNeeded,
+		CheckChain:  o.CheckChain,
 		Receipt:     bytes.NewReader(receipt),
 	})
 }
