@@ -49,7 +49,7 @@ func TestStagedBranchNeedsNoWalk(t *testing.T) {
 	for _, isStored := range []bool{false, true} { // A block that was stored before has not been checked against the pin.
 		p := reachedPin(10)
 		tip := hashOfHeight(1000)
-		p.noteStaged([]stagedBlock{{Block: &chain.Block{Header: chain.Header{Hash: tip}}, stored: isStored}})
+		p.noteStaged([]stagedBlock{{Block: &chain.Block{Hash: tip}, stored: isStored}})
 		branch := &sideBranch{fork: 20}
 		if _, err := p.isAncestorOf(tip, branch); err != nil || (branch.reads > 0) != isStored {
 			t.Errorf("stored before: %t; got %d reads, %v", isStored, branch.reads, err)
