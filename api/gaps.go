@@ -16,7 +16,7 @@ func (h *handlers) describeGap(g mempool.Gap) client.Gap {
 	dropped := h.node.Ledger().Pool().DroppedAt(g.From, g.Nonce)
 	fix := ""
 	if g.Amount > 0 {
-		fix = fmt.Sprintf("closing the gap releases payments with a total amount of %d, which the key has to afford, so do not send them again; ", g.Amount)
+		fix = fmt.Sprintf("closing the gap releases payments with a total amount of %d, which the key has to afford besides the transaction that closes it, so do not send them again; ", g.Amount)
 	}
 	if g.Missing > 1 {
 		fix += fmt.Sprintf("%d nonces are missing in all, so ask again after each one; ", g.Missing)

@@ -18,7 +18,6 @@ import (
 
 const (
 	waitingForPin = "waiting for a peer whose chain has the trusted block"
-	missingPinFix = "if this lasts, check the hash and the node's peers, or remove the pin with --trust none"
 
 	splitCheckInterval = time.Second
 	splitLogInterval   = time.Minute // at least, because two branches may overtake each other with every block
@@ -57,18 +56,27 @@ func (n *Node) whyPinMissing() string {
 	if !n.ledger.LacksPin() {
 		return ""
 	}
-	return describePinWait(n.pin, n.net.Sync(), n.RefusedByPin())
+	return describePinWait(n.pin, n.net.Sync(), n.RefusedByPin(), n.missingPinFix())
+}
+
+// missingPinFix does not advise to remove the pin if that would also remove an earlier one, which is known to be right.
+func (n *Node) missingPinFix() string {
+	const check = "if this lasts, check the hash and the node's peers, or "
+	if n.keptPin != (chain.Hash{}) && n.keptPin != n.pin {
+		return check + "restart without --trust to return to the earlier pin"
+	}
+	return check + "remove the pin with --trust none"
 }
 
 // describePinWait gives advice only while no headers have led to the pinned block.
-func describePinWait(pin chain.Hash, sync chainsync.State, refused []chainsync.Peer) string {
+func describePinWait(pin chain.Hash, sync chainsync.State, refused []chainsync.Peer, fix string) string {
 	switch {
 	case sync.Proven:
 		return fmt.Sprintf("catching up with the trusted block %s", pin)
 	case len(refused) > 0:
-		return fmt.Sprintf("%s %s, which is not in the chain of %s (%s)", waitingForPin, pin, describeRefused(refused), missingPinFix)
+		return fmt.Sprintf("%s %s, which is not in the chain of %s (%s)", waitingForPin, pin, describeRefused(refused), fix)
 	}
-	return fmt.Sprintf("%s %s (%s)", waitingForPin, pin, missingPinFix)
+	return fmt.Sprintf("%s %s (%s)", waitingForPin, pin, fix)
 }
 
 // whyPinSplits returns how the pin separates the node from some of its peers, or "". While the pin is missing, whyPinMissing says that.
@@ -78,7 +86,7 @@ func (n *Node) whyPinSplits() string {
 	if isMissing || len(refused) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the node refuses a chain with more work because it lacks the pinned block %d; that is the chain of %s", pin.Height, describeRefused(refused))
+	return fmt.Sprintf("the node refuses the chain of %s, which has more work but lacks the pinned block %d", describeRefused(refused), pin.Height)
 }
 
 // describeRefused names the first few peers with the heights that they claim.
@@ -103,7 +111,7 @@ func (n *Node) logPin(ctx context.Context) {
 		return
 	}
 	if n.ledger.LacksPin() {
-		n.log.Warn(waitingForPin, "hash", n.pin, "fix", missingPinFix)
+		n.log.Warn(waitingForPin, "hash", n.pin, "fix", n.missingPinFix())
 	}
 	if n.AwaitPin(ctx) != nil {
 		return

@@ -46,7 +46,7 @@ func (s *settings) readPin() (chain.Hash, error) {
 
 // keepPin stores the pin that the ledger has just reached. It runs before the node confirms anything by that pin.
 func (d *Directory) keepPin() {
-	if kept, _ := d.cfg.readPin(); kept == d.pin {
+	if d.keptPin == d.pin {
 		return
 	}
 	// A damaged store that the node is fetching again did not follow this pin, so its tip may be on a refused branch.
@@ -74,11 +74,14 @@ func (s *settings) checkUnpin() error {
 }
 
 // unpin does what Config.Unpin asks for.
-func (s *settings) unpin() error {
-	if !s.Unpin {
+func (d *Directory) unpin() error {
+	if !d.cfg.Unpin {
 		return nil
 	}
-	return removePin(s.FS, s.dir)
+	if d.keptPin != (chain.Hash{}) {
+		d.cfg.Logger.Warn("removing the pin, so that the node follows the chain with the most work", "hash", d.keptPin)
+	}
+	return removePin(d.cfg.FS, d.cfg.dir)
 }
 
 func removePin(fs vfs.FS, dir string) error {

@@ -190,3 +190,29 @@ func TestFollowWaitsForThePinAndSkipsTheRefusedBranch(t *testing.T) {
 		t.Errorf("want the pinned block first, got %+v", step)
 	}
 }
+
+func TestRemovalOfAPinIsLoggedAndNotAdvisedForATypo(t *testing.T) {
+	cfg, first, _ := pinnedDirectory(t)
+	log := logToFile(t, &cfg)
+	adviceFor := func(mistyped chain.Hash) string {
+		cfg := cfg
+		cfg.Trust = mistyped
+		n := nodetest.Start(t, cfg)
+		defer n.Stop()
+		_, why := n.NotSynced()
+		return why
+	}
+	if why := adviceFor(chain.Hash{1}); !strings.Contains(why, "restart without --trust") || strings.Contains(why, "none") {
+		t.Errorf("beside a pin that was reached, got %q", why)
+	}
+	unpinned := cfg
+	unpinned.Unpin = true
+	pinAtStart(t, unpinned)
+	pinAtStart(t, unpinned)
+	if strings.Count(log(), "removing the pin") != 1 || !strings.Contains(log(), first.String()) {
+		t.Errorf("want one line about the removal, got %s", log())
+	}
+	if why := adviceFor(chain.Hash{1}); !strings.Contains(why, "--trust none") {
+		t.Errorf("without another pin, got %q", why)
+	}
+}

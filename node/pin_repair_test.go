@@ -116,6 +116,21 @@ func TestOnlyCopyOfThePinnedBranchIsTakenFromAStoreThatDoesNotOpen(t *testing.T)
 	}
 }
 
+func TestBlocksAboveThePinAreTakenFromAStoreThatWasSetAside(t *testing.T) {
+	t.Parallel()
+	d := newDamaged(t)
+	var err error
+	d.cfg.Trust, err = d.peer.Store().HashAt(1)
+	d.must(err)
+	pinAtStart(t, d.cfg)
+	d.must(d.cfg.FS.Rename("/data/chain", "/data/chain.before-repair"))
+	n := nodetest.Start(t, d.cfg)
+	nodetest.Await(t, "the end of the repair", func() bool { return n.Refetching() == "" })
+	if height := n.Ledger().Tip().Tip.Height; height != d.height {
+		t.Errorf("the repair has ended at block %d", height)
+	}
+}
+
 func (d *damaged) flipMiddleOf(file string) {
 	f, err := d.cfg.FS.OpenReadWrite(file, vfs.WriteCategoryUnspecified)
 	d.must(err)

@@ -10,7 +10,7 @@ import (
 
 func TestPinIsDoubtedOnlyUntilHeadersHaveLedToIt(t *testing.T) {
 	for state, wantsAdvice := range map[chainsync.State]bool{{}: true, {Claimed: true}: true, {Proven: true}: false} {
-		if why := describePinWait(chain.Hash{1}, state, nil); strings.Contains(why, "check the hash") != wantsAdvice {
+		if why := describePinWait(chain.Hash{1}, state, nil, "check the hash"); strings.Contains(why, "check the hash") != wantsAdvice {
 			t.Errorf("in the state %+v, got %q", state, why)
 		}
 	}

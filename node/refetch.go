@@ -113,37 +113,11 @@ func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	return (hasTip || tip.Tip.Height >= aside.Tip.Height) && n.ledger.Final().Height >= aside.Final.Height && !n.net.Sync().MustCatchUp()
 }
 
-// salvagePin takes the pinned branch from the damaged chain, because perhaps no peer has it. It returns when the node has its
-// pin by any means, when the damaged chain turns out to lack it, or when ctx ends.
-func (n *Node) salvagePin(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		_ = n.AwaitPin(ctx) // Its errors end the salvage too.
-		cancel()
-	}()
-	add := func(blocks []*chain.Block) error {
-		_, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, blocks...)
-		return err
-	}
-	for pause := firstRepairPause; n.ledger.LacksPin(); pause = min(2*pause, lastRepairPause) {
-		err := n.lock.SalvageBranch(ctx, n.cfg.rules, n.pin, repairPeers{n}, add)
-		if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrNotSalvageable) {
-			return
-		}
-		if !errors.Is(err, errNoPeer) { // A node has none just after its start.
-			n.log.Warn("cannot take the pinned branch from the damaged chain yet", "error", err)
-		}
-		if !n.awaitChance(ctx, err, pause) {
-			return
-		}
-	}
-}
-
 // finishRefetch waits until the node has caught up. It deletes the damaged chain only if the new one has
 // all of it.
 func (n *Node) finishRefetch(ctx context.Context) error {
-	if n.repairs.aside.Load() == nil {
+	aside := n.repairs.aside.Load()
+	if aside == nil {
 		return nil
 	}
 	if n.pin != (chain.Hash{}) {
@@ -151,11 +125,12 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 		if n.AwaitPin(ctx) != nil {
 			return nil
 		}
+		n.salvageAbovePin(ctx, aside.Tip)
 		if err := n.loadAside(); err != nil { // A new pin has made the damaged store's tip void.
 			return err
 		}
+		aside = n.repairs.aside.Load()
 	}
-	aside := n.repairs.aside.Load()
 	for changed := n.ledger.Changed(); !n.hasRefetched(ctx, aside); changed = n.ledger.Changed() {
 		select {
 		case <-ctx.Done():

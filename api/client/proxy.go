@@ -171,15 +171,19 @@ func KeepTrying(ctx context.Context, limit time.Duration, report func(error)) co
 func (c *Client) repeat(ctx context.Context, method string, try func() error) error {
 	p, _ := ctx.Value(persistenceKey{}).(persistence)
 	began := time.Now()
+	awaitsPin := false
 	for pause := minPause; ; pause = min(2*pause, pollInterval) {
 		err := try()
+		// A wrong pin is corrected by a restart, which a read has to outlast.
+		isRestarting := awaitsPin && method == http.MethodGet && MayPass(err)
+		awaitsPin = CodeOf(err) == CodePinMissing || isRestarting
 		away := awayOf(err)
 		wait, limit := pause, p.limit
 		switch {
 		case away != nil:
 			wait = max(pause, time.Until(away.until)) + rand.N(min(pause, 4*minPause)) // concurrent requests spread out
 			limit = c.patience(p, method, away, began)
-		case CodeOf(err) != CodePinMissing:
+		case !awaitsPin:
 			return err
 		}
 		if time.Since(began)+wait > limit {

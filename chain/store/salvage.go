@@ -12,10 +12,10 @@ import (
 // ErrNotSalvageable means that the chain which was set aside cannot supply a block, whichever peers are connected.
 var ErrNotSalvageable = errors.New("the damaged chain lacks the block, or cannot be read")
 
-// SalvageBranch passes the blocks that lead to a block to add, in ascending batches from block 1 on. It reads them from
+// SalvageBranch passes the blocks that lead to tip, beginning above the block after, to add in ascending batches. It reads them from
 // the chain that was set aside, which may have the only copy of a branch although it does not open as a store. The
 // peers are asked for those that are unreadable. Nothing in the damaged chain is changed.
-func (l *Lock) SalvageBranch(ctx context.Context, rules *chain.Rules, tip chain.Hash, peers Peers, add func([]*chain.Block) error) (err error) {
+func (l *Lock) SalvageBranch(ctx context.Context, rules *chain.Rules, after chain.Cursor, tip chain.Hash, peers Peers, add func([]*chain.Block) error) (err error) {
 	db, err := openDatabase(l.fs, l.database()+asideSuffix, Options{ReadOnly: true})
 	if err != nil {
 		return fmt.Errorf("%w: %s", ErrNotSalvageable, err.Error())
@@ -26,7 +26,7 @@ func (l *Lock) SalvageBranch(ctx context.Context, rules *chain.Rules, tip chain.
 	if err != nil {
 		return fmt.Errorf("%w: %s", ErrNotSalvageable, err.Error())
 	}
-	hashes, err := r.hashesBetween(ctx, rules.Genesis().Cursor(), last.Header.Cursor())
+	hashes, err := r.hashesBetween(ctx, after, last.Header.Cursor())
 	for err == nil && len(hashes) > 0 {
 		var batch []*chain.Block
 		for size := 0; size < rebuildBytes && len(batch) < rebuildHeights && len(hashes) > 0; hashes = hashes[1:] {

@@ -31,13 +31,14 @@ func (c *cli) awaitPin(ctx context.Context, node *client.Client, timeout time.Du
 		if hasWaited && timeout > 0 {
 			left = max(timeout-time.Since(began), time.Nanosecond)
 		}
+		isRestarting := hasWaited && client.MayPass(err) // That is how a wrong pin is corrected.
 		switch {
-		case client.CodeOf(err) != client.CodePinMissing:
+		case client.CodeOf(err) != client.CodePinMissing && !isRestarting:
 			return left, nil
 		case !hasWaited:
 			c.progress("").note(delayText(err))
 		case left == time.Nanosecond:
-			return 0, fmt.Errorf("the node at %s still lacks its pinned block after %s", node.Redacted(), timeout)
+			return 0, fmt.Errorf("the node at %s has not reached its pinned block within %s", node.Redacted(), timeout)
 		}
 		select {
 		case <-ctx.Done():

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
@@ -41,7 +42,8 @@ type cli struct {
 	json     bool     // --json
 	results  *printer // standard output, if withResults has redirected out; see emit
 
-	hasResult bool // show has printed one
+	hasResult     bool        // show has printed one
+	hasNotedDelay atomic.Bool // keepTrying has said why the command waits
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {

@@ -175,6 +175,7 @@ const keepTryingLimit = 365 * 24 * time.Hour
 func (c *cli) keepTryingFor(ctx context.Context, limit time.Duration) context.Context {
 	var once sync.Once
 	return client.KeepTrying(ctx, limit, func(err error) {
+		c.hasNotedDelay.Store(true)
 		once.Do(func() { c.progress("").note(delayText(err)) })
 	})
 }

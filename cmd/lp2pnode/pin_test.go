@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -41,7 +40,7 @@ func TestCommandsConfirmNothingWhileThePinIsMissing(t *testing.T) {
 	id := p.settle()
 	pinned := p.lackPin()
 	d := &desk{t: t, env: p.env}
-	d.want("tx "+id[:12]+" --wait 1 --timeout 1ms", exitFailure, "confirms nothing.*still lacks its pinned block after 1ms")
+	d.want("tx "+id[:12]+" --wait 1 --timeout 1ms", exitFailure, "confirms nothing.*has not reached its pinned block within 1ms")
 	d.want("account default", exitFailure, "confirms nothing")
 	d.want("status", exitSuccess, "\npin +"+pinned.Hash.String()+", which the node does not have")
 	for _, line := range []string{"blocks", "forks", "peers"} {
@@ -49,24 +48,30 @@ func TestCommandsConfirmNothingWhileThePinIsMissing(t *testing.T) {
 	}
 }
 
-func TestWaitsOutlastAMissingPin(t *testing.T) {
-	for _, line := range []string{"tx ID --wait 6 --timeout 1h", "receipt ID", "send default 1"} {
+func TestWaitsOutlastAMissingPinAndARestart(t *testing.T) {
+	for line, polled := range map[string]string{
+		"tx ID --wait 6 --timeout 1h": "/v1/pool",
+		"receipt ID":                  "/v1/transactions/ID",
+		"send default 1":              "/v1/accounts/KEY",
+	} {
 		p := newPayer(t)
-		id := p.settle()
+		fill := strings.NewReplacer("ID", p.settle(), "KEY", string(p.address)).Replace
 		pinned := p.lackPin()
 		var requests atomic.Int64
-		var arrives sync.Once
 		p.served.Store(new(func(r *http.Request) {
-			asksAboutChain := strings.HasPrefix(r.URL.Path, "/v1/transactions") || strings.HasPrefix(r.URL.Path, "/v1/accounts") || r.URL.Path == "/v1/pool"
-			if asksAboutChain && requests.Add(1) > 1 {
-				arrives.Do(func() {
-					if _, err := p.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, pinned); err != nil {
-						t.Error(err)
-					}
-				})
+			if r.URL.Path != fill(polled) {
+				return
+			}
+			switch requests.Add(1) {
+			case 2, 3: // The node restarts. The transport may repeat one request by itself.
+				panic(http.ErrAbortHandler)
+			case 4:
+				if _, err := p.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, pinned); err != nil {
+					t.Error(err)
+				}
 			}
 		}))
-		p.succeed(strings.Replace(line, "ID", id, 1))
+		p.succeed(fill(line))
 	}
 }
 

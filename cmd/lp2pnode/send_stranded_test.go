@@ -69,6 +69,15 @@ func TestAdviceAboutAStrandedPaymentPaysEverybodyOnce(t *testing.T) {
 	}
 }
 
+func TestWaitForAStrandedPaymentNamesTheDroppedOne(t *testing.T) {
+	p := newPayer(t)
+	ids := p.strand(2)
+	status, printed := p.run(t.Context(), "tx "+ids[len(ids)-1]+" --wait 1 --timeout 1ms")
+	if status != exitFailure || !strings.Contains(printed, "--resume "+ids[0]) {
+		t.Errorf("want the advice to resume %s, got status %d:\n%s", ids[0], status, printed)
+	}
+}
+
 func TestDroppedPaymentBehindAGapNamesTheOneBeforeIt(t *testing.T) {
 	p := newPayer(t)
 	ids := p.strand(3)

@@ -27,7 +27,9 @@ func (s *sender) survey(ctx context.Context, key chain.Address) error {
 		return err
 	}
 	silent := time.AfterFunc(silentFor, func() {
-		s.keys.progress("").note(fmt.Sprintf("waiting for an answer of the node at %s", s.node.Redacted()))
+		if !s.keys.hasNotedDelay.Load() {
+			s.keys.progress("").note(fmt.Sprintf("waiting for an answer of the node at %s", s.node.Redacted()))
+		}
 	})
 	defer silent.Stop()
 	var requests sync.WaitGroup

@@ -203,8 +203,11 @@ func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log
 		}
 		if !waited {
 			hint := "start it, or name another one with --api"
-			if client.CodeOf(err) == client.CodeRecovery {
+			switch client.CodeOf(err) {
+			case client.CodeRecovery:
 				hint = "the gateway goes on once a node has adopted the recoveries that --recovery names"
+			case client.CodePinMissing:
+				hint = "the gateway goes on once the node has its pinned block"
 			}
 			if others := s.options.location.Skipped; len(others) > 0 {
 				hint += "; for the node and the keys of another chain, " + howToChoose(others)

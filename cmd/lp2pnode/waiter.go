@@ -140,6 +140,9 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 		if changed := w.show(s.State, text); !changed {
 			return
 		}
+		if s.Pending != nil && s.Pending.Dropped != (chain.Hash{}) { // No block will help.
+			w.note(s.Detail)
+		}
 		w.warn(waiting)
 		startTimeout()
 	})
@@ -164,6 +167,12 @@ func (w *waiter) show(state client.TxState, text string) (changed bool) {
 		w.line.note(text)
 	}
 	return changed
+}
+
+func (w *waiter) note(text string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.line.note(printable(text))
 }
 
 // warn shows each new reason why the transaction does not get further. It reports whether it has found

@@ -121,6 +121,7 @@ async function errorOf(response, submits) {
   if (status === 403) return new Unreachable("its proxy answers 403 Forbidden, so ask its operator for access");
   if (status === 431) return new Problem(status, { status, detail: "the request is too long: a node takes at most 16 KiB in the URL and the headers" });
   if (!away) return new Unreachable(`another server answers in its place, with status ${status}`);
+  if (isProblem && body.code === "pin_missing") return Object.assign(new Unreachable(body.detail), { message: body.detail });
   if (isProblem && status === 503) return new Unreachable(`status 503, ${body.detail ?? body.title}`);
   const after = headers.get("Retry-After") ?? "";
   const ms = /^\d+$/.test(after) ? 1000 * Number(after) : Date.parse(after) - (Date.parse(headers.get("Date") ?? "") || Date.now());

@@ -15,7 +15,7 @@ const RETRY_MS = 1500;
 /**
  * Live emits these events: "block" and "revert" with a header, "transaction" and "peer" with their data,
  * "final" with the last final block, "status" with the node's status, "connection" when the connection is lost
- * or back, and "reset" when the node does not know the last event.
+ * or back, and "reset" when the node does not know the last event, or has reached a pin that it lacked.
  */
 export class Live extends EventTarget {
   constructor() {
@@ -167,7 +167,8 @@ export class Live extends EventTarget {
     try {
       const before = this.status;
       this.status = await getStatus();
-      if (before && before.genesis !== this.status.genesis) this.emit("reset");
+      const hasReachedPin = before?.pin?.missing && !this.status.pin?.missing; // The page may show the refused branch.
+      if (before && before.genesis !== this.status.genesis || hasReachedPin) this.emit("reset");
       if (this.status.final) this.validators = await get("/v1/validators").catch(() => this.validators);
       this.whyLost = "";
       this.emit("status", this.status);

@@ -69,3 +69,21 @@ test("headers do not stand still after blocks that came before the stream began"
   assert.deepEqual(live.heads.map((h) => h.height), [0, 1, 2, 3, 4, 5]);
   assert.equal(fetched.mock.callCount(), 2);
 });
+
+test("the page begins again when its node has reached a pin, because it may show the refused branch", async (t) => {
+  let pin = { height: 0, missing: true };
+  t.mock.method(globalThis, "fetch", async () => Response.json({ genesis: "g", pin }));
+  const timers = { setTimeout: () => 0, clearTimeout: () => {} };
+  Object.assign(globalThis, { window: timers, document: {} });
+  t.after(() => { for (const name of ["window", "document"]) Reflect.deleteProperty(globalThis, name); });
+  const live = new Live();
+  let resets = 0;
+  live.addEventListener("reset", () => { resets++; });
+  const seen = [];
+  for (const missing of [true, true, false, false]) {
+    pin = { height: 3, missing };
+    await live.poll();
+    seen.push(resets);
+  }
+  assert.deepEqual(seen, [0, 0, 1, 1]);
+});
