@@ -134,6 +134,8 @@ func (s *server) respond(ctx context.Context, r *remote, stream *syncStream, out
 		return writeRefusal(out, withheld.Error())
 	case err != nil:
 		return writeRefusal(out, err.Error())
+	case s.mayLeadOffPin(r.ID, request):
+		return writeRefusal(out, tooMany+" while this node looks for its pinned block")
 	case mayBeLarge(request) && !s.awaitUplink(ctx, stream):
 		return writeRefusal(out, tooMany+" for this node's link")
 	case !s.slots.serve(stream):
@@ -153,6 +155,13 @@ func (s *server) respond(ctx context.Context, r *remote, stream *syncStream, out
 		return err
 	}
 	return writeRefusal(out, "this node cannot read its own chain")
+}
+
+// mayLeadOffPin reports whether a request asks for the headers of a chain that this node refuses, and comes from a node
+// that may have the pinned block. If that node adopted the refused chain first, it could no longer supply the pinned one.
+func (s *server) mayLeadOffPin(id peer.ID, request any) bool {
+	r, isForHeaders := request.(headersRequest)
+	return isForHeaders && len(r.Locator) > 0 && s.n.sync.MayHoldPin(id, r.Locator[0]) && !s.n.isGuest(id)
 }
 
 // allow reports whether a peer's request is within its limits.

@@ -174,3 +174,42 @@ func TestPeersThatLieAboutTheirTipDoNotKeepANodeFromItsPin(t *testing.T) {
 		s.await("a synced node", time.Minute, func() bool { code, _ := n.Node.NotSynced(); return code == "" })
 	})
 }
+
+// strand returns a node on the rival's branch that lacks its pin, and reaches nobody.
+func (s *pinScene) strand() *Node {
+	n := s.addNode()
+	s.isolate(n)
+	s.restartPinned(n, chain.Hash{}, s.rival)
+	s.requireSameTip(n, s.rival)
+	s.Leave(s.rival)
+	s.restartPinned(n, s.pin)
+	return n
+}
+
+func TestNodeThatLacksItsPinStillServesANewNode(t *testing.T) {
+	withBranches(t, nil, func(_ *testing.T, s *pinScene) {
+		stranded, newcomer := s.strand(), s.addNode()
+		s.Partition([]int{stranded.Index, newcomer.Index})
+		s.restartPinned(newcomer, chain.Hash{}, stranded)
+		s.requireSameTip(newcomer, stranded)
+	})
+}
+
+func TestNodeThatLacksItsPinDoesNotPullTheOnlyHolderOffIt(t *testing.T) {
+	withBranches(t, nil, func(_ *testing.T, s *pinScene) {
+		stranded := s.strand()
+		s.restartPinned(s.honest, chain.Hash{}, stranded)
+		s.Heal()
+		s.requireOnPinnedBranch(stranded)
+	})
+}
+
+func TestNodeWithAMistypedPinStillServesALighterPeer(t *testing.T) {
+	withBranches(t, nil, func(_ *testing.T, s *pinScene) {
+		stranded := s.strand()
+		s.restartPinned(stranded, chain.Hash{1})
+		s.restartPinned(s.honest, chain.Hash{}, stranded)
+		s.Heal()
+		s.requireSameTip(s.honest, stranded)
+	})
+}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -23,13 +25,20 @@ func (s *Syncer) mayBeBetter(p Peer, own chain.Head) bool {
 	if p.Head.Better(own) {
 		return true
 	}
+	l, _ := s.lacking.Peek(p.ID)
+	return l.tip != p.Head.Tip.Hash && s.isUnknownWhilePinIsMissing(p.Head.Tip.Hash)
+}
+
+// MayHoldPin reports whether the ledger lacks its pin, and has yet to learn whether a peer with this tip can supply it.
+func (s *Syncer) MayHoldPin(id peer.ID, tip chain.Hash) bool {
+	return s.isUnknownWhilePinIsMissing(tip) && !s.hasLackedPin(Peer{ID: id})
+}
+
+func (s *Syncer) isUnknownWhilePinIsMissing(tip chain.Hash) bool {
 	if _, isMissing := s.ledger.Pin(); !isMissing {
 		return false
 	}
-	if l, _ := s.lacking.Peek(p.ID); l.tip == p.Head.Tip.Hash {
-		return false
-	}
-	isStored, err := s.ledger.Has(p.Head.Tip.Hash)
+	isStored, err := s.ledger.Has(tip)
 	return err == nil && !isStored
 }
 
