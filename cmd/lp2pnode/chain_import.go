@@ -126,6 +126,10 @@ func (i *importer) report(d *node.Directory, before chain.Cursor, result ledger.
 	case hasSideBranch:
 		i.out.printf("The directory's own branch has won, so the imported blocks that conflict with it are stored as a side branch.\n")
 	}
+	if d.Ledger().LacksPin() {
+		pin, _ := d.Ledger().Pin()
+		fmt.Fprintf(i.err, "warning: the chain still lacks the pinned block %s, so the node will wait for it unless you start it with --trust none\n", pin.Hash)
+	}
 	if isOpen && before.Height == 0 && result.Added > 0 { // An export does not say whether its network admits only members.
 		i.out.printf("The node of this directory will be open, so every peer that reaches it can read the chain. "+
 			"If the network admits only members, copy members.json from a member into %s before you start the node.\n", printable(d.Path()))

@@ -146,3 +146,36 @@ func TestAdvisedJoinOverridesThePinOfThePresentChain(t *testing.T) {
 		}
 	}
 }
+
+func TestImportAndRollbackWarnIfTheyEndWithoutThePin(t *testing.T) {
+	p := newPayer(t)
+	p.mine(p.rich())
+	dir := t.TempDir()
+	genesis, export := filepath.Join(dir, "genesis.json"), filepath.Join(dir, "blocks.jsonl")
+	var blocks []byte
+	for height := range uint64(2) {
+		hash, err := p.node.Store().HashAt(height + 1)
+		p.check(err)
+		raw, err := p.node.Ledger().RawBlock(hash)
+		p.check(err)
+		blocks = fmt.Appendf(blocks, "%s\n", raw)
+	}
+	p.check(os.WriteFile(export, blocks, 0o600))
+	p.check(os.WriteFile(genesis, p.cfg.Params.Canonical(), 0o600))
+	warns := func(pin chain.Hash, args ...string) bool {
+		t.Helper()
+		env := []string{"LP2P_TRUST=" + pin.String(), "LP2P_DATA_DIR=" + filepath.Join(dir, pin.String()), "LP2P_GENESIS=" + genesis, "LP2P_MIN_FREE_MIB=1"}
+		code, _, errs := execute(t, env, args...)
+		if code != exitSuccess {
+			t.Fatal(errs)
+		}
+		return strings.Contains(errs, "the node will wait for it")
+	}
+	tip := p.node.Ledger().Tip().Tip.Hash
+	if warns(tip, "chain", "import", export) || !warns(chain.Hash{1}, "chain", "import", export) {
+		t.Error("want a warning only from the import that lacks its pin")
+	}
+	if warns(tip, "chain", "rollback", "2") || !warns(tip, "chain", "rollback", "1") {
+		t.Error("want a warning only from the rollback that removes the pinned block")
+	}
+}
