@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
@@ -23,7 +24,7 @@ func (s *settings) choosePin() (chain.Hash, error) {
 	}
 	pin, err := s.readPin()
 	if err != nil {
-		return pin, fmt.Errorf("pinned block %s: %w; start the node with --trust and the block's hash, or with --trust none", s.path(datadir.PinName), err)
+		return pin, fmt.Errorf("pinned block %s: %w; %w", s.path(datadir.PinName), err, nodeerr.ErrPinFile)
 	}
 	return pin, nil
 }
@@ -56,7 +57,7 @@ func (d *Directory) keepPin() {
 		err = datadir.Replace(d.cfg.FS, d.cfg.path(datadir.PinName), []byte(d.pin.String()+"\n"))
 	}
 	if err != nil {
-		d.cfg.Logger.Warn("cannot store the trusted block, so the next start needs --trust again", "hash", d.pin, "error", err)
+		d.cfg.Logger.Warn("cannot store the trusted block, so the next start has to name it again", "hash", d.pin, "error", err)
 	}
 }
 
@@ -66,7 +67,7 @@ func (s *settings) checkUnpin() error {
 	case !s.Unpin:
 		return nil
 	case s.Params.Validators != nil:
-		return fmt.Errorf("--trust none removes the pin of a mined chain, but chain %s has validators: leave it out, or pass the hash of a final block", s.Params.ChainID)
+		return fmt.Errorf("chain %s has validators, and %w", s.Params.ChainID, nodeerr.ErrNoPin)
 	case s.Trust != chain.Hash{}:
 		return errors.New("the settings have both Trust and Unpin: set only one of them")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -126,7 +127,7 @@ func TestDamagedPinStopsTheNodeButNoBackup(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(cfg.DataDir, "pin.txt"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := node.Open(cfg); err == nil || !strings.Contains(err.Error(), "--trust none") {
+		if _, err := node.Open(cfg); !errors.Is(err, nodeerr.ErrPinFile) {
 			t.Errorf("%q: want a refusal with advice, got %v", text, err)
 		}
 		if !slices.ContainsFunc(node.DryRun(cfg), func(c node.Check) bool { return !c.OK && strings.Contains(c.Detail, "pin.txt") }) {

@@ -169,7 +169,11 @@ func (r *forkReport) printReorg(out *printer, e client.Reorg, transactions []str
 			out.printf("    %s\n", line)
 		}
 	}
-	if !r.hasValidators { // This is the hash to pin, which would not fit a terminal beside the time.
+	switch {
+	case r.hasValidators:
+	case out.isTerminal(): // The hash to pin would not fit beside the time.
+		out.printf("old tip %s\n", e.Old.Tip.Hash)
+	default:
 		out.printf("    old tip %s\n", e.Old.Tip.Hash)
 	}
 }

@@ -64,6 +64,8 @@ var hints = []hint{
 	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the network for an invitation; only the first node of a new ledger starts with --members-only alone"), exitFailure},
 	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
 	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},
+	{wraps(nodeerr.ErrPinFile), advise("you can also start the node with --trust and that hash, or with --trust none"), exitFailure},
+	{wraps(nodeerr.ErrNoPin), advise("leave out --trust none, or pass the hash of a final block"), exitFailure},
 	{wraps(node.ErrNotCaughtUp), advise("if it runs with --trust, first check that hash, because a node never catches up with a mistyped one"), exitFailure},
 	{wraps(nodeerr.ErrMinerAddress), advise("remove --miner-address"), exitFailure},
 	{wraps(nodeerr.ErrNoValidators), advise("see lp2pnode chain rollback --help"), exitFailure},

@@ -132,6 +132,8 @@ func TestHintsFollowCodesAndTypes(t *testing.T) {
 	}{
 		{noChain, "; mount its disk, or name another with --data-dir", exitFailure},
 		{&nodeerr.OwnerError{Backup: "incoming", Dir: "data"}, "; first run chown -R --reference=data incoming", exitFailure},
+		{nodeerr.ErrPinFile, "; you can also start the node with --trust and that hash, or with --trust none", exitFailure},
+		{nodeerr.ErrNoPin, "; leave out --trust none, or pass the hash of a final block", exitFailure},
 		{nodeerr.ErrMinerAddress, "; remove --miner-address", exitFailure},
 		{&client.FeeError{Fee: 77}, "; to pay it, pass --fee 77", exitFailure},
 		{&job.Error{Code: job.CodeCannotEmbed, Err: errors.New("large")}, "; leave out --embed", exitUsage},

@@ -283,6 +283,8 @@ func nodeWithTx(t *testing.T, id chain.Hash, status string) (url string) {
 			fmt.Fprintf(w, `{"chain_id":"lan","genesis":%q,"tip":%[1]q,"work":"1","mining_paused":"waiting for a known peer","problems":[{"name":"peers"}]}`, chain.Hash{})
 		case "/v1/transactions/" + id.String():
 			fmt.Fprintf(w, `{"id":%q,%s}`, id, status)
+		case "/v1/pool":
+			fmt.Fprint(w, "{}")
 		default: // events
 			<-r.Context().Done()
 		}
@@ -336,8 +338,12 @@ func TestWaitReportsTheConfirmedStatus(t *testing.T) {
 	id, asked := chain.Hash{1}, 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if r.URL.Path == "/v1/status" {
+		switch r.URL.Path {
+		case "/v1/status":
 			fmt.Fprintf(w, `{"genesis":%q,"tip":%[1]q,"work":"1","mining":true}`, chain.Hash{})
+			return
+		case "/v1/pool":
+			fmt.Fprint(w, "{}")
 			return
 		}
 		status := `"state":"included","included":{"confirmations":2}`

@@ -248,7 +248,7 @@ func TestLANMinerThatIsCutOffDoesNotVouch(t *testing.T) {
 		var fix []string
 		pupil.await("a command that frees the text", func() bool {
 			s, _ := ask[struct{ Detail string }](pupil, "tx "+text)
-			_, command, found := strings.Cut(s.Detail, "lp2pnode ")
+			_, command, found := strings.CutLast(s.Detail, "lp2pnode ") // It cannot afford to resume the payment, so it takes the filler.
 			fix = strings.Fields(command)
 			return found
 		})

@@ -11,6 +11,8 @@ var (
 	ErrNoMemberList   = errors.New("admits only members, and this node has no member list")
 	ErrLostMemberList = errors.New("this node belongs to a permissioned network")
 	ErrTrustFile      = errors.New("write the hash of a final block into this file")
+	ErrPinFile        = errors.New("write the block's hash into this file, or delete the file to remove the pin")
+	ErrNoPin          = errors.New("only a mined chain has a pin to remove")
 	ErrMinerAddress   = errors.New("a validator can only make blocks for its own address")
 	ErrNoValidators   = errors.New("has no validators, so no block is final")
 	ErrFinalBlock     = errors.New("no rollback removes it")

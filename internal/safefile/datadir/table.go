@@ -97,7 +97,7 @@ var Table = []Entry{
 	{MembersName, OfGroup, InEveryBackup, "The member list."},
 
 	{PeersName, OfChain, InSnapshots, "The addresses of known peers."},
-	{PinName, OfChain, InSnapshots, "The block that `--trust` has pinned on a mined chain."},
+	{PinName, OfChain, InSnapshots, "The block that is pinned on a mined chain."},
 	{BansName, OfChain, InNoBackup, "The banned peers."},
 	{InvitationsName, OfChain, InNoBackup, "The invitations that the node has issued."},
 	{"max-hashrate.txt", OfChain, InNoBackup, "The limit that a miner has given itself."},
