@@ -11,7 +11,7 @@ func TestAdviceNamesTheDroppedTransactionBeforeTheFiller(t *testing.T) {
 	id := chain.Hash{1}
 	for pattern, got := range map[string]string{
 		"^run lp2pnode record --resume " + id.String() + " --key me, .*forfeit it with lp2pnode record --text nonce-7 --key me$": ForKey("me").Advise(7, id),
-		"^[^-]*filling the gap forfeits that payment[^-]*lp2pnode record --text nonce-7 --key me$":                                         ForKey("me").Advise(7, chain.Hash{}),
+		"^[^-]*filling the gap forfeits that payment[^-]*lp2pnode record --text nonce-7 --key me$":                               ForKey("me").Advise(7, chain.Hash{}),
 		"forfeits the dropped transaction " + id.String():                                                                        Forfeit(id),
 		"^if a dropped payment": Forfeit(chain.Hash{}),
 	} {
