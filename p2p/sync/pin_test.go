@@ -270,3 +270,26 @@ func TestPeerIsRefusedOnlyWhileItIsAheadWithoutThePin(t *testing.T) {
 		n.awaitTip(p, maxWait)
 	})
 }
+
+func TestPeerMayHoldAMissingPinUntilItsHeadersHaveLackedIt(t *testing.T) {
+	run(t, 20, func(n *testNode, rules *chain.Rules) {
+		ours, fork := n.ledger.stored(), extend(rules, nil, 5, "lighter")
+		p := &testPeer{blocks: fork, latency: time.Second}
+		require := func(what string, tip *chain.Block, want bool) {
+			t.Helper()
+			if got := n.MayHoldPin(p.ID, tip.Hash); got != want {
+				t.Errorf("%s: got %t", what, got)
+			}
+		}
+		require("without a pin", fork[4], false)
+		n.setPin(extend(rules, nil, 1, "unknown")[0])
+		n.connect(0, p)
+		require("with a stored tip", ours[9], false)
+		require("before its headers", fork[4], true)
+		time.Sleep(maxWait)
+		require("after its headers", fork[4], false)
+		n.switchChain(p, ours)
+		time.Sleep(maxWait)
+		require("after it has come over to the refused chain", fork[4], false)
+	})
+}
