@@ -35,6 +35,9 @@ something with a temporary key, such as a joining node, causes no event.
 final: on a chain with validators, a block became final, and all before it. The data is its height and hash. Each
 stream begins with the last final block.
 The parameter kinds chooses among them. Those that you leave out cost the node nothing.
+With account, the data of each block and revert is height, hash, prev_hash, timestamp and transactions. That list has
+id, from, to, amount, fee, nonce and data of those that the account has sent or received, and may be empty.
+With confirmations, the stream stays so far behind the tip, and only a block that it has passed gets a revert.
 The id of start, block and revert is height:hash of the tip after the event. To resume a stream without gaps or
 repeats, send the last id as from or in the header Last-Event-ID, as a browser's EventSource does. Events of
 transactions and peers are not repeated. An idle stream sends a comment or ping every 15 s. If the node does not know
@@ -52,14 +55,19 @@ const (
 )
 
 type eventsInput struct {
-	From        string             `query:"from" doc:"the position to continue from, height:hash; or genesis for all blocks; if absent, the tip"`
-	Headers     bool               `query:"headers" doc:"send only the headers of blocks"`
-	Kinds       []client.EventKind `query:"kinds" enum:"block,transaction,peer,final" doc:"send only events of these kinds, and start; block includes revert; if absent, all"`
-	LastEventID string             `header:"Last-Event-ID" doc:"overrides from"`
+	From          string             `query:"from" doc:"the position to continue from, height:hash; or genesis for all blocks; if absent, the tip"`
+	Headers       bool               `query:"headers" doc:"send only the headers of blocks"`
+	Kinds         []client.EventKind `query:"kinds" enum:"block,transaction,peer,final" doc:"send only events of these kinds, and start; block includes revert; if absent, all"`
+	Account       chain.Address      `query:"account" doc:"send only the transactions that this address has sent or received, also with a revert"`
+	Confirmations uint64             `query:"confirmations" maximum:"1000000" doc:"send a block only once it has this many confirmations; without from, begin after the last such block"`
+	LastEventID   string             `header:"Last-Event-ID" doc:"overrides from"`
 }
 
 // events streams what happens until the client disconnects or the node stops.
 func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+	if _, err := chain.ParseAddress(string(in.Account)); err != nil && in.Account != "" {
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.account: %v", err)
+	}
 	at, err := h.position(in)
 	if err != nil {
 		return nil, err
@@ -70,6 +78,7 @@ func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamRes
 		at = tipOf(h.node)
 	}
 	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
+	f.filter = client.EventFilter{Account: in.Account, Confirmations: in.Confirmations}
 	p, isProblem := errors.AsType[*problem](err)
 	switch {
 	case lacksPin:
@@ -138,6 +147,7 @@ type eventWriter interface {
 type follower struct {
 	node    *node.Node
 	headers bool
+	filter  client.EventFilter
 	kinds   []client.EventKind      // that the client asked for; empty: all
 	at      chain.Cursor            // the tip after the last event; zero while a stream from the tip waits for the pin
 	pool    uint64                  // position in the log of the pool
@@ -236,8 +246,10 @@ func dataBytes(events []client.Message) (size int64) {
 // next returns the next events: some transactions and the block after them, or changes of peers.
 // It returns none if the client has seen everything.
 func (f *follower) next() (events []client.Message, err error) {
-	if f.wants(client.EventTransaction) {
+	for hasMoved := f.wants(client.EventTransaction); hasMoved && len(events) == 0 && err == nil; { // All may be of other accounts.
+		before := f.pool
 		events, err = f.transactionEvents()
+		hasMoved = f.pool != before
 	}
 	if err == nil && f.wants(client.EventBlock) {
 		events, err = f.blockEvents(events)
@@ -258,7 +270,7 @@ func (f *follower) next() (events []client.Message, err error) {
 
 // blockEvents appends the next new or reverted block to events.
 func (f *follower) blockEvents(events []client.Message) ([]client.Message, error) {
-	steps, next, err := f.node.Ledger().Since(f.at, 1) // a block may have 8 MiB
+	steps, next, err := f.nextStep()
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +279,9 @@ func (f *follower) blockEvents(events []client.Message) ([]client.Message, error
 		if step.Revert {
 			e.Event = client.EventRevert
 		}
-		if step.Revert || f.headers {
+		if f.filter.Account != "" {
+			e.Data = newEvent(e.Event, f.accountBlock(step.Block)).Data
+		} else if step.Revert || f.headers {
 			e.Data = step.Block.Header.Canonical()
 		}
 		if names, err := namesOf(f.node, step.Block.Transactions...); err != nil {
@@ -296,6 +310,9 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 			return nil, err
 		} else if tx = s.Transaction; tx == nil {
 			continue // it has left the pool again
+		}
+		if !f.concerns(tx) {
+			continue
 		}
 		data := client.PoolTransaction{ID: id, Transaction: client.Transaction{Transaction: tx}}
 		if data.Organisation, err = nameOf(f.node, tx); err != nil {

@@ -67,6 +67,7 @@ type Event struct {
 	Transaction *chain.Transaction // of EventTransaction
 	Peer        *Peer              // of EventPeer
 	Final       chain.Cursor       // of EventFinal
+	Account     *AccountBlock      // replaces Block and Header with EventFilter.Account
 
 	names *Names // a pointer keeps events comparable
 }
@@ -164,13 +165,7 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // If you name kinds, the node sends only these, which costs it less. EventBlock includes
 // EventRevert.
 func (c *Client) Events(ctx context.Context, from chain.Cursor, kinds ...EventKind) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) {
-		s := &subscription{client: c, kinds: kinds, at: from}
-		s.yield = func(e Event) bool { return e.Kind == EventStart || yield(e, nil) }
-		if err := s.run(ctx); !errors.Is(err, errStopped) {
-			yield(Event{}, err)
-		}
-	}
+	return c.FilteredEvents(ctx, from, EventFilter{}, kinds...)
 }
 
 // changes returns a channel that is ready when the tip or the final block may have changed, until ctx
@@ -215,7 +210,8 @@ func (s *subscription) run(ctx context.Context) error {
 type subscription struct {
 	client    *Client
 	kinds     []EventKind // none: all
-	bare      bool        // events have only their kind, and a new connection begins at the tip
+	filter    EventFilter
+	bare      bool // events have only their kind, and a new connection begins at the tip
 	yield     func(Event) bool
 	at        chain.Cursor // the tip after the last event
 	connected bool         // at least once
@@ -234,6 +230,12 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 		kinds = append(kinds, string(kind))
 	}
 	query := url.Values{"kinds": {strings.Join(kinds, ",")}}
+	if s.filter.Account != "" {
+		query.Set("account", string(s.filter.Account))
+	}
+	if s.filter.Confirmations > 0 {
+		query.Set("confirmations", strconv.FormatUint(s.filter.Confirmations, 10))
+	}
 	if s.bare {
 		query.Set("headers", "true")
 	} else if s.at != (chain.Cursor{}) {
@@ -333,7 +335,11 @@ func (s *subscription) handle(m *Message) error {
 		s.yield(Event{Kind: m.Event})
 		return nil
 	}
-	e, err := m.parse(s.at)
+	parse := m.parse
+	if s.filter.Account != "" {
+		parse = m.parseOfAccount
+	}
+	e, err := parse(s.at)
 	if err != nil {
 		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.Redacted(), err)
 	}

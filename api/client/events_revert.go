@@ -17,7 +17,7 @@ const maxTrail = 1000
 // followTrail keeps the trail in step with an event.
 func (s *subscription) followTrail(e Event) {
 	switch {
-	case e.Kind == EventBlock:
+	case e.Block != nil:
 		header := e.Block.Header // A pointer into the block would keep its transactions.
 		s.trail = append(s.trail[max(0, len(s.trail)+1-maxTrail):], &header)
 	case e.Kind == EventFinal:
@@ -34,7 +34,7 @@ func (s *subscription) beginTrail(ctx context.Context, node *Client, view chainv
 	if view.Recoveries != "" {
 		settled = 0
 	}
-	if len(s.trail) > 0 || s.at.Height <= settled || !s.wantsBlocks() {
+	if len(s.trail) > 0 || s.at.Height <= settled || !s.wantsBlocks() || s.filter.Account != "" {
 		return
 	}
 	count := min(s.at.Height-settled, maxTrail)

@@ -20,20 +20,44 @@ import (
 func newWatch(c *cli) *cobra.Command {
 	var from uint64
 	var kinds []string
+	var position, account string
+	var filter client.EventFilter
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Follow the chain, and show blocks as they are added or reverted.",
 		Long: `Show each new block of the best chain, and each block that is reverted because another branch has
 won. Use --kinds to see other events as well. The command runs until you press Ctrl-C. If the
-connection is lost, it says so, reconnects and continues where it left off.`,
-		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final",
+connection is lost, it says so, reconnects and continues where it left off.
+
+With --account, it shows what an account has sent and received in each of these blocks. To continue
+after a restart without a gap or a repeat, store the last id that --json has printed, and pass it to --from.`,
+		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final\n  lp2pnode watch --account shop --confirmations 6 --from genesis --json",
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
 	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start with the block at this `HEIGHT` instead of the next new block.")
-	c.withNode(onlyReads(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+	cmd.Flags().StringVar(&position, "from", "", "Continue after this `POSITION`, which is the id of an event, or genesis.")
+	cmd.Flags().StringVar(&account, "account", "", "Show the transactions of the key with this `NAME`, or of this address.")
+	cmd.Flags().Uint64Var(&filter.Confirmations, "confirmations", 0, "Show a block only once it has `N` confirmations.")
+	c.withNodeAndKeys(onlyReads(cmd), func(ctx context.Context, node *client.Client, _ []string) (err error) {
 		ctx = c.keepTrying(ctx)
+		has := cmd.Flags().Changed
+		switch {
+		case has("from") && has("from-height"):
+			return usagef("--from and --from-height do not go together: leave out one of them")
+		case has("account") && account == "":
+			return usagef("--account: want an address or the name of a key, got nothing")
+		}
+		if account != "" {
+			if filter.Account, err = (&keyring{cli: c}).address(account); err != nil {
+				return err
+			}
+		}
 		var after chain.Cursor // the zero cursor is the tip
-		if cmd.Flags().Changed("from-height") {
+		if has("from") && position != "genesis" {
+			if after, err = client.ParseEventID(position); err != nil {
+				return usagef("--from: %w", err)
+			}
+		} else if has("from") || has("from-height") {
 			if _, err := c.awaitPin(ctx, node, 0); err != nil { // Until then, that height may be on the refused branch.
 				return err
 			}
@@ -53,9 +77,15 @@ connection is lost, it says so, reconnects and continues where it left off.`,
 		defer stop()
 		ctx = client.KeepTrying(ctx, keepTryingLimit, nil) // An outage behind a proxy would otherwise be reported twice.
 		var w watched
-		for e, err := range node.Events(ctx, after, wanted...) {
+		for e, err := range node.FilteredEvents(ctx, after, filter, wanted...) {
 			if err != nil {
 				return err
+			}
+			if e.Account != nil {
+				if err := printAccountEvent(c, &e); err != nil {
+					return err
+				}
+				continue
 			}
 			if !c.json {
 				w.update(ctx, c, node, &e)
@@ -149,6 +179,30 @@ func printEvent(c *cli, e *client.Event, w watched) error {
 		return c.out.event(screen.Event{At: at, Colour: shade, Columns: columns})
 	}
 	return printEventJSON(c, e.Kind, id, data)
+}
+
+// printAccountEvent prints a line for each transaction. In JSON, it also prints a block without any, because that moves the position.
+func printAccountEvent(c *cli, e *client.Event) error {
+	b := e.Account
+	if c.json {
+		return printEventJSON(c, e.Kind, client.EventID(e.At), b)
+	}
+	line := screen.Event{At: time.UnixMilli(int64(b.Timestamp)), Colour: screen.Green}
+	label := fmt.Sprintf("block %d", b.Height)
+	if e.Kind == client.EventRevert {
+		line, label = screen.Event{At: time.Now(), Colour: screen.Magenta}, "reverted "+label
+	}
+	for _, tx := range b.Transactions {
+		what := fmt.Sprintf("%d from %s to %s", tx.Amount, tx.From, tx.To)
+		if tx.To == "" {
+			what = "a record"
+		}
+		line.Columns = []string{label, abbrev.Shorten(tx.ID.String()), abbrev.Shorten(what), printable(shorten(tx.Data, 60))}
+		if err := c.out.event(line); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
