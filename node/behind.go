@@ -42,7 +42,7 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 // strings. Such a node may lack the latest blocks, and the confirmations that it adds prove nothing.
 // CutOff does not block.
 //
-// A node without peers is cut off, unless it is alone on purpose: it produces blocks, has neither
+// A node without peers is cut off, unless it is alone on purpose: it produces blocks or has Config.MineAlone, has neither
 // bootstrap entries nor other validators, and is the only validator, remembers no peer or has
 // Config.MineAlone. The code is remembered_unreachable if only remembered peers are missing, and otherwise
 // no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
@@ -60,7 +60,7 @@ func (n *Node) CutOff() (code, why string) {
 	case len(peers) > 0 && len(n.RefusedByPin()) == len(peers):
 		return condition.PinSplit.Row().Code, "all its peers follow a chain without its pinned block"
 	case len(peers) > 0:
-	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
+	case n.miner == nil && !n.cfg.MineAlone, hasOtherValidators, n.connector.HasEntries():
 		return "no_peers", n.noNodesText()
 	case len(validators) == 0 && n.connector.HasPeers() && !n.cfg.MineAlone:
 		return "remembered_unreachable", n.noNodesText() + ", but remembers some (check the network, or run lp2pnode peers forget all if they have left for good)"

@@ -150,6 +150,8 @@ type Config struct {
 	Libp2p []libp2p.Option  // added to those of the host
 	Sealer miner.Sealer     // finds proofs of work; if nil, the CPU, or the node's key where validators take turns
 	Now    func() time.Time // time.Now if nil
+
+	AnyFork bool // for a development chain: keep side blocks at any depth, and any number of them
 }
 
 // DefaultConfig returns the configuration of `lp2pnode` without flags, except for MatchHashrate, for

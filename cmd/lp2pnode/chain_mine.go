@@ -25,10 +25,15 @@ Without the node's API token, the command reads all headers instead, and mines a
 
 The block does not reach the node until you pass it to lp2pnode chain submit. Do that at once,
 because the block ends up on a side branch if another miner extends the chain first. With --blocks,
-the command needs the token, and submits each block itself. --json then prints one block per line.`,
-		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain mine --blocks 6",
+the command needs the token, and submits each block itself. --json then prints one block per line.
+
+To cause a reorg, add --parent. The blocks are then empty, and begin after that older block. The node
+switches to them once they have more work than its chain, and the reverted transactions return to
+its mempool. Only a development chain takes a branch that begins over 11 blocks below its tip.`,
+		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain mine --blocks 6\n  lp2pnode chain mine --blocks 3 --parent 40",
 	}
 	blocks := cmd.Flags().Uint64("blocks", 0, "Mine `N` blocks, and submit each to the node.")
+	parent := cmd.Flags().Uint64("parent", 0, "With --blocks, mine empty blocks on the block at this `HEIGHT` instead of the tip.")
 	text := cmd.Flags().String("text", "", fmt.Sprintf("Put this `TEXT`, of up to %d bytes, into the block.", chain.MaxNoteBytes))
 	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
@@ -41,6 +46,9 @@ the command needs the token, and submits each block itself. --json then prints o
 		if submits && *blocks == 0 {
 			return usagef("--blocks: want a number of at least 1, got 0")
 		}
+		if !submits && cmd.Flags().Changed("parent") {
+			return usagef("--parent needs --blocks")
+		}
 		if !submits && !cmd.Flags().Changed("recovery") {
 			onlyReads(cmd) // The block is only printed, and chain submit checks the recoveries.
 		}
@@ -49,6 +57,9 @@ the command needs the token, and submits each block itself. --json then prints o
 			return err
 		}
 		defer m.bar.end()
+		if cmd.Flags().Changed("parent") {
+			return m.addBranch(ctx, *parent, *blocks)
+		}
 		if submits {
 			return m.addBlocks(ctx, *blocks)
 		}
@@ -110,20 +121,47 @@ func (m *mineCommand) addBlocks(ctx context.Context, wanted uint64) error {
 		if err != nil {
 			return err
 		}
-		if err := notStored(result); err != nil {
-			return err
-		}
-		m.bar.end()
-		if m.json {
-			m.out.printf("%s\n", b.Raw())
-		} else {
-			m.out.printf("mined block %d with %s: %s\n", b.Height, count(b.TxCount, "transaction"), b.Hash.Short())
-		}
-		if err := m.out.flush(); err != nil {
+		if err := m.showAdded(b, result); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addBranch mines and submits empty blocks after the block at a height.
+func (m *mineCommand) addBranch(ctx context.Context, parent, wanted uint64) error {
+	branch, err := singleblock.NewBranch(ctx, m.node, parent, func(height uint64) { m.bar.show(height, parent) })
+	if err != nil {
+		return err
+	}
+	for range wanted {
+		b, result, err := branch.Add(ctx, cmp.Or(m.payee, chain.Address(m.status.PeerID)), m.text, m.cpu, m.showAttempt)
+		if err != nil {
+			return adviseSubmitter(ctx, m.node, err)
+		}
+		if err := m.showAdded(b, result); err != nil {
+			return err
+		}
+	}
+	if !branch.HasWon {
+		m.bar.note(fmt.Sprintf("warning: there was no reorg, because the best chain has at least as much work: it had %s after block %d",
+			count(m.status.Height-min(parent, m.status.Height), "block"), parent))
+	}
+	return nil
+}
+
+// showAdded prints a submitted block, or returns why the node has not stored it.
+func (m *mineCommand) showAdded(b *chain.Block, result *client.SubmittedBlock) error {
+	if err := notStored(result); err != nil {
+		return err
+	}
+	m.bar.end()
+	if m.json {
+		m.out.printf("%s\n", b.Raw())
+	} else {
+		m.out.printf("mined block %d with %s: %s\n", b.Height, count(b.TxCount, "transaction"), b.Hash.Short())
+	}
+	return m.out.flush()
 }
 
 // printBlock mines one block, which is empty if the node gives no template.

@@ -139,7 +139,7 @@ func sayCreated(out io.Writer, dir, chainID string) {
 // rememberDirectory notes the data directory, so that later commands know of its chain. A home directory
 // that cannot be written only costs them that.
 func (o *options) rememberDirectory() {
-	if o.node.DataDir != "" {
+	if o.node.DataDir != "" && !o.isDev {
 		o.env.remember(o.node.DataDir)
 	}
 }

@@ -156,13 +156,14 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 		return nil
 	}
 	c.settings.addFlags(withPurpose(root, toStart).Flags())
+	c.addDevFlag(root)
 	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *showVersion { // cobra's SetVersionTemplate would keep the linker from dropping unused methods
 			c.out.printf("lp2pnode %s\n", version())
 			return nil
 		}
-		return runNode(cmd.Context(), c)
+		return startNode(cmd.Context(), c)
 	}
 	addSections(c, root)
 	addRecoveryFlags(root)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -28,10 +29,19 @@ func newRun(c *cli) *cobra.Command {
 		Use:     "run",
 		Short:   "Run a node, as lp2pnode does without a command.",
 		Example: "  lp2pnode run --mine=false",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), c) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return startNode(cmd.Context(), c) },
 	}
 	c.settings.addFlags(cmd.Flags())
+	c.addDevFlag(cmd)
 	return withPurpose(cmd, toStart)
+}
+
+// startNode is the action of the commands that have --dev.
+func startNode(ctx context.Context, c *cli) error {
+	if c.isDev {
+		return runDevNode(ctx, c)
+	}
+	return runNode(ctx, c)
 }
 
 // runNode runs a node until ctx ends. It looks at the directory and the ports first, so
@@ -44,6 +54,9 @@ func runNode(ctx context.Context, c *cli) error {
 	o, err := c.settings.options()
 	if err != nil {
 		return err
+	}
+	if o.isDev = c.isDev; !o.isDev && !o.ephemeral && devchain.IsIn(o.node.DataDir) { // It would mine as fast as the disk allows.
+		return usagef("%s has a development chain: start it with lp2pnode --dev --data-dir %[1]s", shellQuote(o.node.DataDir))
 	}
 	log := newLogger(ctx, c.err, o)
 	defer log.human.release()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -90,26 +92,17 @@ func FromTemplates(node *client.Client, payee chain.Address, text string, waitin
 // FromHeaders returns a Source of blocks without transactions, for a chain with proof of work. Unlike a template, it needs
 // no token. It reads all headers before it returns, and calls reading after each full page of them.
 func FromHeaders(ctx context.Context, node *client.Client, payee chain.Address, text string, reading func(height uint64)) (Source, error) {
-	params, err := node.Genesis(ctx)
+	best, err := newBestChain(ctx, node, reading)
 	if err != nil {
 		return nil, err
 	}
-	rules, err := chain.NewRules(*params)
-	if err != nil {
-		return nil, fmt.Errorf("genesis of %s: %w", node.Redacted(), err)
-	}
-	best := bestChain{node: node, rules: rules, progress: reading}
-	if _, err := best.update(ctx); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context) (*chain.Block, error) {
-		tip, err := best.update(ctx)
-		if err != nil {
-			return nil, err
-		}
-		timestamp := max(uint64(time.Now().UnixMilli()), tip.Tip.Timestamp+1)
-		return chain.NewBlock(tip.NextHeader(payee, text, timestamp), nil), nil
-	}, nil
+	_, err = best.update(ctx, math.MaxUint64)
+	return best.source(payee, text), err
+}
+
+func emptyBlock(parent chain.State, payee chain.Address, text string) *chain.Block {
+	timestamp := max(uint64(time.Now().UnixMilli()), parent.Tip.Timestamp+1)
+	return chain.NewBlock(parent.NextHeader(payee, text, timestamp), nil)
 }
 
 // attempt mines a template for renewAfter. It returns nil if that time was not enough.
@@ -135,8 +128,31 @@ type bestChain struct {
 	states   []chain.State // after the last blocks, the tip's last
 }
 
-// update reads the new headers, and returns the state after the node's tip.
-func (c *bestChain) update(ctx context.Context) (chain.State, error) {
+func newBestChain(ctx context.Context, node *client.Client, progress func(height uint64)) (*bestChain, error) {
+	params, err := node.Genesis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := chain.NewRules(*params)
+	if err != nil {
+		return nil, fmt.Errorf("genesis of %s: %w", node.Redacted(), err)
+	}
+	return &bestChain{node: node, rules: rules, progress: progress}, nil
+}
+
+// source returns a Source of empty blocks on the node's tip.
+func (c *bestChain) source(payee chain.Address, text string) Source {
+	return func(ctx context.Context) (*chain.Block, error) {
+		tip, err := c.update(ctx, math.MaxUint64)
+		if err != nil {
+			return nil, err
+		}
+		return emptyBlock(tip, payee, text), nil
+	}
+}
+
+// update reads the new headers up to a height or the node's tip, and returns the state after them.
+func (c *bestChain) update(ctx context.Context, upTo uint64) (chain.State, error) {
 	for {
 		if len(c.states) == 0 {
 			c.states = append(c.states, c.rules.GenesisState())
@@ -154,6 +170,7 @@ func (c *bestChain) update(ctx context.Context) (chain.State, error) {
 			c.states = c.states[:len(c.states)-1]
 			continue
 		}
+		headers = slices.DeleteFunc(headers, func(h *chain.Header) bool { return h.Height > upTo })
 		tip, err := c.extend(headers[1:])
 		if err != nil || len(headers) < pageSize {
 			return tip, err
