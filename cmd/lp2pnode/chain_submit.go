@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,12 +20,13 @@ import (
 )
 
 func newChainSubmit(c *cli) *cobra.Command {
-	return c.withAdmin(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "submit [FILE]",
-		Short: "Hand a block to a running node, which validates and publishes it.",
+		Short: "Hand blocks or signed payments to a running node.",
 		Long: `Hand a block to a running node. Pass a FILE with its JSON in any layout, or pipe the block into the
 command. The node validates it like a block from gossip, and never mines or signs it. The command
-needs the node's API token, which it finds by itself on the node's machine.
+needs the node's API token, which it finds by itself on the node's machine. For several blocks, put
+one on each line, the parent first. The command then stops at the first that the node does not store.
 
 With --json, the field outcome has one of these values:
 
@@ -34,9 +36,11 @@ With --json, the field outcome has one of these values:
     early           its timestamp is too far ahead of the node's clock
     unknown_parent  the node does not have the block before it
 
-The exit status is 0 for stored and known, even if the block is on a side branch, and 1 otherwise.`,
-		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain submit block.json --json",
-	}, func(ctx context.Context, node *client.Client, args []string) error {
+The exit status is 0 for stored and known, even if the block is on a side branch, and 1 otherwise.` + aboutSubmittingPayments,
+		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain submit block.json --json\n  lp2pnode chain submit payouts.jsonl --wait",
+	}
+	waits := cmd.Flags().Bool("wait", false, "Wait until each payment is settled or replaced.")
+	return c.withAdmin(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		if _, typed := screen.Descriptor(c.in); typed && len(args) == 0 {
 			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
 		}
@@ -44,15 +48,40 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 		if err != nil {
 			return asUsage(err)
 		}
+		lines := splitJSON(raw)
+		if isTransaction(lines[0]) {
+			return c.submitPayments(ctx, node, cmp.Or(first(args), "standard input"), lines, *waits)
+		}
+		if *waits {
+			return usagef("--wait is for signed payments, and this is none")
+		}
+		return c.submitBlocks(ctx, node, lines)
+	})
+}
+
+// splitJSON returns the lines of a text if the first is JSON by itself, and otherwise the whole text.
+func splitJSON(raw []byte) [][]byte {
+	lines := bytes.Split(raw, []byte("\n"))
+	if !jsontext.Value(lines[0]).IsValid() {
+		return [][]byte{raw}
+	}
+	return lines
+}
+
+func (c *cli) submitBlocks(ctx context.Context, node *client.Client, blocks [][]byte) error {
+	for _, raw := range blocks {
+		if len(bytes.TrimSpace(raw)) == 0 {
+			continue
+		}
 		result, err := node.SubmitBlock(ctx, raw)
 		if err != nil {
 			return adviseSubmitter(ctx, node, err)
 		}
-		if err := c.show(printSubmittedBlock)(result, nil); err != nil {
+		if err := cmp.Or(c.show(printSubmittedBlock)(result, nil), notStored(result)); err != nil {
 			return err
 		}
-		return notStored(result)
-	})
+	}
+	return nil
 }
 
 // adviseSubmitter says what to do if a node has not even looked at a block.

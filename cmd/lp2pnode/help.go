@@ -37,19 +37,20 @@ func checkArgs(cmd *cobra.Command) {
 	if !cmd.Runnable() { // it only groups others
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
-	if cmd.Args != nil {
-		return
+	if cmd.Args == nil {
+		cmd.Args = matchUsageLine
 	}
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		want := strings.Fields(cmd.Use)[1:]
-		switch {
-		case len(args) > len(want):
-			return unexpectedArg(cmd, args[len(want)])
-		case len(args) < len(want) && !strings.HasPrefix(want[len(args)], "["):
-			return usagef("%s is missing; see %s --help", want[len(args)], cmd.CommandPath())
-		}
-		return nil
+}
+
+func matchUsageLine(cmd *cobra.Command, args []string) error {
+	want := strings.Fields(cmd.Use)[1:]
+	switch {
+	case len(args) > len(want):
+		return unexpectedArg(cmd, args[len(want)])
+	case len(args) < len(want) && !strings.HasPrefix(want[len(args)], "["):
+		return usagef("%s is missing; see %s --help", want[len(args)], cmd.CommandPath())
 	}
+	return nil
 }
 
 // unexpectedArg returns the error for an argument too many, with what the user may have meant.

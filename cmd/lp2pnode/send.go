@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/paymentfile"
 	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
@@ -34,12 +35,16 @@ func newSend(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "send TO AMOUNT",
 		Short:   "Send coins to an address, or to one of your keys by name.",
-		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending + aboutSystemAccount,
-		Example: "  lp2pnode send alice 100\n  lp2pnode send alice 5 --node-key\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
+		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending + aboutPaymentFiles + aboutSystemAccount,
+		Example: "  lp2pnode send alice 100\n  lp2pnode send alice 5 --node-key\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'\n  lp2pnode send --list payouts.csv --out payouts.jsonl",
 	}
 	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
 	cmd.Flags().Bool("node-key", false, "Pay with the key of the node on this machine, which receives its rewards by default.")
+	file := addFileFlags(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		if cmd.Flags().Changed("list") {
+			return file.signList(ctx, s)
+		}
 		to, err := s.keys.address(args[0])
 		if err != nil {
 			return err
@@ -52,6 +57,12 @@ func newSend(c *cli) *cobra.Command {
 			return asUsage(err)
 		}
 		t := chain.Transaction{To: to, Amount: amount, Data: *data}
+		if file.out != "" {
+			if err := paymentfile.Check(t); err != nil {
+				return asUsage(err)
+			}
+			return file.sign(ctx, s, t)
+		}
 		if to == chain.SystemAddress {
 			return c.showSent(s.sendToSystemAccount(ctx, t))
 		}
@@ -104,6 +115,9 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		s.useNodeKey, _ = cmd.Flags().GetBool("node-key") // Only send and record have it.
 		if s.useNodeKey && s.keyName != "" {
 			return usagef("--key and --node-key do not go together: leave out one of them")
+		}
+		if cmd.Name() == "send" && cmd.Flags().Changed("out") && c.options.values["api"].text == "off" {
+			return run(ctx, s, args) // It signs without a node.
 		}
 		if s.node, err = c.options.client(ctx); err != nil {
 			return err
