@@ -85,6 +85,16 @@ func copyOf(b *chain.Block) *chain.Block {
 func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// A reader that keeps up asks twice for each block, and neither answer needs the store.
+	tip := r.Tip().Tip
+	if c == tip.Cursor() {
+		return nil, c, nil
+	}
+	isAtParent := c == chain.Cursor{Height: tip.Height - 1, Hash: tip.PrevHash}
+	hasTipBlock := r.lastApplied != nil && r.lastApplied.Hash == tip.Hash
+	if isAtParent && hasTipBlock && n > 0 {
+		return []chain.Step{{Block: copyOf(r.lastApplied)}}, tip.Cursor(), nil
+	}
 	var steps []chain.Step
 	add := func(hash chain.Hash, revert bool) error {
 		// A reverted block has to come from the store, which knows whether it was removed since.

@@ -173,8 +173,41 @@ func TestTransactionsAreReadWhileTheLedgerIsBusy(t *testing.T) {
 			asked++
 		}
 	}
-	if _, _, err := w.ledger.Since(w.blocks["a"].Cursor(), 1); err != nil || asked == 0 {
+	if _, _, err := w.ledger.Since(w.blocks["g"].Cursor(), 2); err != nil || asked == 0 {
 		t.Errorf("want a block and answers meanwhile, got %d answers and error %v", asked, err)
+	}
+}
+
+func TestReaderThatKeepsUpGetsItsOwnCopyFromMemory(t *testing.T) {
+	w := newWorld(t)
+	w.draw(`
+		g─a─b
+		  └─x─y`, nil)
+	reads := 0
+	w.read = func() { reads++ }
+	for _, step := range []struct{ added, from, want string }{
+		{"a", "g", "+a"},
+		{"b", "a", "+b"},
+		{"x", "a", "+b"},
+		{"y", "x", "+y"},
+	} {
+		if err := w.gossip(step.added); err != nil {
+			t.Fatal(err)
+		}
+		reads = 0
+		first, _, err := w.ledger.Since(w.blocks[step.from].Cursor(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		first[0].Block.Hash = chain.Hash{}
+		got, next := w.steps(step.from, 10)
+		rest, _ := w.steps(w.names[next.Hash], 10)
+		if got != step.want || rest != "" || reads != 0 {
+			t.Errorf("after %s: want %q without a read, got %q and %q with %d", step.added, step.want, got, rest, reads)
+		}
+	}
+	if got, _ := w.steps("b", 10); got != "-b +x +y" {
+		t.Errorf("want the reorg for a reader on the other branch, got %q", got)
 	}
 }
 

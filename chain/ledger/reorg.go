@@ -194,6 +194,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 		}
 	}
 	for _, applied := range batch.Apply {
+		l.lastApplied = applied.Block
 		if len(applied.Block.Transactions) > 0 {
 			l.lastFull = applied.Block
 		}
