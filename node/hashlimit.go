@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -29,7 +30,21 @@ func (n *Node) limitNewcomer(sealer miner.Sealer) miner.Sealer {
 	return n.hashLimit
 }
 
+// MaxHashrate returns the limit of the node's hashes per second, whether its operator or the node itself has set it, or 0 if
+// there is none. A node whose miner is off returns the limit with which it would mine.
+func (n *Node) MaxHashrate() float64 { return cmp.Or(n.ownHashLimit(), *n.maxHashrate.Load()) }
+
+// noteHashrate keeps the limit of the settings for MaxHashrate, or else the one that the miner has saved in an earlier run.
+func (n *Node) noteHashrate(s *settings) {
+	limit := s.MaxHashrate
+	if s.limitsItself() {
+		limit = hashlimitfile.Saved(n.cfg.FS, n.cfg.DataDir, n.cfg.Params)
+	}
+	n.maxHashrate.Store(&limit)
+}
+
 func (n *Node) reloadHashrate(s *settings) {
+	n.noteHashrate(s)
 	if n.hashLimit != nil {
 		n.hashLimit.Reload(s.MaxHashrate, !s.limitsItself())
 	} else if n.cpu != nil {
