@@ -42,9 +42,9 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 // strings. Such a node may lack the latest blocks, and the confirmations that it adds prove nothing.
 // CutOff does not block.
 //
-// A node without peers is cut off, unless it is alone on purpose: it produces blocks or has Config.MineAlone, has neither
-// bootstrap entries nor other validators, and is the only validator, remembers no peer or has
-// Config.MineAlone. The code is remembered_unreachable if only remembered peers are missing, and otherwise
+// A node without peers is cut off, unless it is alone on purpose: it has neither bootstrap entries nor other validators,
+// and it either has Config.MineAlone, or produces blocks and is the only validator or remembers no peer.
+// The code is remembered_unreachable if only remembered peers are missing, and otherwise
 // no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
 // of the validators, and with pin_split if they all claim more work without its pinned block. Programs without a chain
 // do not count as peers here.

@@ -151,7 +151,9 @@ type Config struct {
 	Sealer miner.Sealer     // finds proofs of work; if nil, the CPU, or the node's key where validators take turns
 	Now    func() time.Time // time.Now if nil
 
-	AnyFork bool // for a development chain: keep side blocks at any depth, and any number of them
+	// AnyFork makes the node keep side blocks at any depth, and any number of them, so that a test can cause any reorg.
+	// It is only for a development chain, because peers could fill the disk. A chain with validators ignores it.
+	AnyFork bool
 }
 
 // DefaultConfig returns the configuration of `lp2pnode` without flags, except for MatchHashrate, for

@@ -39,3 +39,20 @@ func TestOwnMinerStillWaitsForPeersAfterAnExternalOneHasAsked(t *testing.T) {
 		t.Error("the own miner no longer waits")
 	}
 }
+
+func TestNodeThatLeavesMiningToOthersIsCutOffUnlessItMinesAlone(t *testing.T) {
+	for isAlone, want := range map[bool]string{true: "", false: "no_peers"} {
+		cfg := DefaultConfig()
+		cfg.MDNS = false
+		cfg.Mine = false
+		cfg.MineAlone = isAlone
+		n, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = n.Close() })
+		if code, _ := n.CutOff(); code != want {
+			t.Errorf("alone %t: want %q, got %q", isAlone, want, code)
+		}
+	}
+}

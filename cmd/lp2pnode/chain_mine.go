@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,8 @@ func newChainMine(c *cli) *cobra.Command {
 		Long: `Mine one block on the tip of a running node, and print its canonical JSON. The chain has to use proof
 of work. The command searches for the proof on this machine, starting again whenever another miner
 is faster. The block has the waiting transactions, and its reward goes to the node's miner address.
-Without the node's API token, the command reads all headers instead, and mines an empty block.
+On a chain that adjusts its difficulty, the command keeps to the node's limit of the hash rate,
+unless you pass --max-hashrate. Without the node's API token, it mines an empty block.
 
 The block does not reach the node until you pass it to lp2pnode chain submit. Do that at once,
 because the block ends up on a side branch if another miner extends the chain first. With --blocks,
@@ -101,13 +104,31 @@ func (c *cli) prepareMining(ctx context.Context) (*mineCommand, error) {
 			fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(to))
 		}
 	}
+	hashrate, err := c.miningHashrate(ctx, node, status)
+	if err != nil {
+		return nil, err
+	}
 	return &mineCommand{
 		cli: c, node: node, status: status,
 		payee: cmp.Or(settings.MinerAddress, status.Miner),
 		text:  settings.BlockData,
-		cpu:   miner.NewCPU(settings.MinerThreads, settings.MaxHashrate),
+		cpu:   miner.NewCPU(settings.MinerThreads, hashrate),
 		bar:   c.progress("read headers"),
 	}, nil
+}
+
+// miningHashrate returns the limit of the command's hash rate, or 0. The node's limit protects slower miners from a rising
+// difficulty, so it applies to blocks that are mined for the node too, unless the difficulty is fixed.
+func (c *cli) miningHashrate(ctx context.Context, node *client.Client, status *client.Status) (float64, error) {
+	if c.options.given("max-hashrate") || status.MaxHashrate == 0 {
+		return c.options.node.MaxHashrate, nil
+	}
+	params, err := node.Genesis(ctx)
+	if err != nil || params.RetargetWindow == 0 {
+		return 0, err
+	}
+	fmt.Fprintf(c.err, "Keeping to the node's hash rate of %s a second, unless you pass --max-hashrate.\n", strconv.FormatFloat(status.MaxHashrate, 'f', -1, 64))
+	return status.MaxHashrate, nil
 }
 
 // addBlocks mines and submits blocks, until so many have joined the best chain.
@@ -130,22 +151,26 @@ func (m *mineCommand) addBlocks(ctx context.Context, wanted uint64) error {
 
 // addBranch mines and submits empty blocks after the block at a height.
 func (m *mineCommand) addBranch(ctx context.Context, parent, wanted uint64) error {
-	branch, err := singleblock.NewBranch(ctx, m.node, parent, func(height uint64) { m.bar.show(height, parent) })
+	template, err := m.node.Template(ctx, m.payee, m.text) // It names the node's miner address, even if its miner is off.
+	if err != nil {
+		return adviseSubmitter(ctx, m.node, err)
+	}
+	branch, err := singleblock.NewBranch(ctx, m.node, parent, template.Miner, m.text, func(height uint64) { m.bar.show(height, parent) })
 	if err != nil {
 		return err
 	}
 	for range wanted {
-		b, result, err := branch.Add(ctx, cmp.Or(m.payee, chain.Address(m.status.PeerID)), m.text, m.cpu, m.showAttempt)
+		b, result, err := branch.Add(ctx, m.cpu, m.showAttempt)
 		if err != nil {
-			return adviseSubmitter(ctx, m.node, err)
+			return err
 		}
 		if err := m.showAdded(b, result); err != nil {
 			return err
 		}
 	}
 	if !branch.HasWon {
-		m.bar.note(fmt.Sprintf("warning: there was no reorg, because the best chain has at least as much work: it had %s after block %d",
-			count(m.status.Height-min(parent, m.status.Height), "block"), parent))
+		m.bar.note(fmt.Sprintf("warning: there was no reorg, because the branch has no more work than the best chain, "+
+			"which had %s after block %d: mine more blocks than that", count(template.Height-min(parent+1, template.Height), "block"), parent))
 	}
 	return nil
 }
@@ -164,10 +189,10 @@ func (m *mineCommand) showAdded(b *chain.Block, result *client.SubmittedBlock) e
 	return m.out.flush()
 }
 
-// printBlock mines one block, which is empty if the node gives no template.
+// printBlock mines one block, which is empty if the command lacks the API token.
 func (m *mineCommand) printBlock(ctx context.Context) error {
 	next, err := m.templates(ctx)
-	if err != nil {
+	if m.lacksToken(err) {
 		next, err = m.emptyBlocks(ctx, err)
 	}
 	if err != nil {
@@ -180,6 +205,13 @@ func (m *mineCommand) printBlock(ctx context.Context) error {
 	m.bar.end()
 	m.out.printf("%s\n", b.Raw())
 	return nil
+}
+
+// lacksToken reports whether the node has refused a request because the command has no token, or only a reading token.
+// A wrong token is a mistake that the user has to see.
+func (m *mineCommand) lacksToken(err error) bool {
+	status := problemOf(err).Status
+	return status == http.StatusForbidden || status == http.StatusUnauthorized && m.node.Token == ""
 }
 
 // templates returns the node's templates, or why it gives none at present.

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -18,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // blockUser runs commands against a node that does not mine.
@@ -127,6 +130,140 @@ func TestBlocksOnDemandConfirmAPaymentAndPayTheMinerAddress(t *testing.T) {
 	}
 }
 
+func TestBranchOnAnOlderBlockRevertsAPaymentOnceItIsLonger(t *testing.T) {
+	payer := keys.Generate()
+	u := newBlockUser(t, func(cfg *node.Config) { cfg.MinerAddress = payer.Address() }, nil)
+	u.run("", "chain mine --blocks 1", exitSuccess)
+	payment := payer.Sign(u.node.Rules(), chain.Transaction{To: keys.Generate().Address(), Amount: 5})
+	if err := u.node.SubmitTransaction(t.Context(), payment); err != nil {
+		t.Fatal(err)
+	}
+	u.run("", "chain mine --blocks 2", exitSuccess, "mined block 2 with 1 transaction")
+	before := u.node.Ledger().Tip().Tip
+	u.run("", "chain mine --blocks 2 --parent 1", exitSuccess, "there was no reorg", "had 2 blocks after block 1")
+	if u.node.Ledger().Tip().Tip.Hash != before.Hash {
+		t.Fatal("want a branch of equal length to lose")
+	}
+	blocks := u.run("", "chain mine --blocks 4 --parent 1 --json", exitSuccess)
+	isEmpty := strings.Count(blocks, `"tx_count":0`) == 4
+	paysMinerAddress := strings.Count(blocks, `"miner":"`+string(payer.Address())) == 4
+	if !isEmpty || !paysMinerAddress || u.node.Ledger().Tip().Tip.Height != 5 {
+		t.Errorf("want four empty blocks for the miner address after block 1, got\n%s", blocks)
+	}
+	u.run("", "chain mine --blocks 1", exitSuccess, "mined block 6 with 1 transaction")
+}
+
+func TestOnlyADevelopmentChainTakesAnyFork(t *testing.T) {
+	for name, c := range map[string]struct {
+		anyFork, hasValidators bool
+		status                 int
+	}{
+		"development chain":     {anyFork: true, status: exitSuccess},
+		"other mined chain":     {status: exitFailure},
+		"chain with validators": {anyFork: true, hasValidators: true, status: exitFailure},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := newBlockUser(t, func(cfg *node.Config) {
+				cfg.AnyFork = c.anyFork
+				if c.hasValidators {
+					cfg.Params.Validators = chain.Validators{keys.Generate().Address(): 1}
+				}
+			}, nil)
+			var tooDeep, tooMany string
+			if c.status == exitFailure {
+				tooDeep = "more than 10 below the tip"
+				tooMany = "has 8 children already"
+			}
+			u.grow(u.node.Ledger().Tip(), 12)
+			for range 7 {
+				u.run("", "chain mine --blocks 1 --parent 1", exitSuccess)
+			}
+			u.run("", "chain mine --blocks 1 --parent 1", c.status, tooMany)
+			u.run("", "chain mine --blocks 13 --parent 0", c.status, tooDeep)
+			if hasWon := u.node.Ledger().Tip().Tip.Height == 13; hasWon != (c.status == exitSuccess) {
+				t.Errorf("the deep branch has won: %t", hasWon)
+			}
+		})
+	}
+}
+
+func TestSubmitTakesTheBlocksThatMinePrints(t *testing.T) {
+	first := newBlockUser(t, nil, nil)
+	second := newBlockUser(t, func(cfg *node.Config) { cfg.Params = first.node.Rules().Params }, nil)
+	blocks := first.run("", "chain mine --blocks 3 --json", exitSuccess)
+	_, withoutFirst, _ := strings.Cut(blocks, "\n")
+	second.run(withoutFirst, "chain submit", exitFailure, "the node does not have its parent")
+	for range 2 { // The second time changes nothing.
+		second.run(blocks, "chain submit", exitSuccess, "block 3")
+		if got, want := second.node.Ledger().Tip().Tip, first.node.Ledger().Tip().Tip; got.Hash != want.Hash {
+			t.Errorf("want the tip %s, got block %d, %s", want.Hash, got.Height, got.Hash)
+		}
+	}
+}
+
+func TestMiningKeepsToTheNodesHashrateWhereTheDifficultyAdjusts(t *testing.T) {
+	for _, c := range []struct {
+		window    uint64
+		flags     string
+		keepsToIt bool
+	}{
+		{20, "", true},
+		{20, " --max-hashrate 0", false},
+		{20, " --max-hashrate 1000000", false},
+		{0, "", false},
+	} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var templates atomic.Int32
+		u := newBlockUser(t, func(cfg *node.Config) {
+			cfg.Params.RetargetWindow = c.window
+			cfg.Params.InitialDifficulty = 1
+			cfg.Params.Timestamp = uint64(time.Now().UnixMilli())
+			cfg.MaxHashrate = 1e-6 // It allows one hash, so the first block is the last.
+		}, func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/v1/template" && templates.Add(1) == 6 && c.keepsToIt { // Without a limit, the command ends after five.
+				interrupt()
+			}
+			return false
+		})
+		var out strings.Builder
+		run(ctx, strings.Fields("chain mine --blocks 2"+c.flags), u.env, strings.NewReader(""), &out, &out)
+		interrupt()
+		isLimited := u.node.Ledger().Tip().Tip.Height < 2
+		if saysSo := strings.Contains(out.String(), "node's hash rate of 0.000001 a second"); isLimited != c.keepsToIt || saysSo != c.keepsToIt {
+			t.Errorf("%+v: got\n%s", c, &out)
+		}
+	}
+}
+
+func TestOnlyAMissingTokenLeadsToAnEmptyBlock(t *testing.T) {
+	for status, want := range map[int]int{
+		http.StatusForbidden:           exitSuccess, // a reading token
+		http.StatusUnauthorized:        exitFailure, // a wrong token
+		http.StatusConflict:            exitFailure,
+		http.StatusUnprocessableEntity: exitFailure,
+	} {
+		u := newBlockUser(t, nil, func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != "/v1/template" {
+				return false
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(status)
+			fmt.Fprintf(w, `{"status":%d,"detail":"no template"}`, status)
+			return true
+		})
+		if block := u.run("", "chain mine", want, "no template"); (block != "") != (want == exitSuccess) {
+			t.Errorf("status %d: got the block %q", status, block)
+		}
+	}
+}
+
+func TestEphemeralNodeWithoutATokenSaysHowToGetOne(t *testing.T) {
+	u := newBlockUser(t, func(cfg *node.Config) { cfg.Agent = p2p.EphemeralAgent }, nil)
+	u.env = u.env[:len(u.env)-1]
+	u.run("", "chain mine --blocks 1", exitFailure, "is ephemeral", "--log-format human", "--dev")
+	u.run("", "token add app", exitFailure, "ephemeral")
+}
+
 func TestOnlySubmittedBlocksNeedTheRecoveriesNamed(t *testing.T) {
 	recovery := chain.Hash{1}.String()
 	u := newBlockUser(t, nil, func(w http.ResponseWriter, _ *http.Request) bool {
@@ -171,9 +308,12 @@ func TestBlockCommandsSayWhatToDoInstead(t *testing.T) {
 	u.run("", "chain mine --text "+strings.Repeat("x", 257), exitUsage, "--text: want at most 256 bytes")
 	u.run("\r\n", "chain submit", exitUsage, "standard input is empty")
 	u.run("", "chain mine --blocks 0", exitUsage, "--blocks: want a number of at least 1")
+	u.run("", "chain mine --parent 0", exitUsage, "--parent needs --blocks")
+	u.run("", "chain mine --blocks 1 --parent 1", exitFailure, "there is no block 1, because the chain ends at block 0")
 	u.env = u.env[:len(u.env)-1]
 	u.run(block, "chain submit", exitFailure, "set LP2P_TOKEN")
 	u.run("", "chain mine --blocks 1", exitFailure, "set LP2P_TOKEN")
+	u.run("", "chain mine --blocks 1 --parent 0", exitFailure, "set LP2P_TOKEN")
 	u.run("", "chain mine", exitSuccess, "will be empty", "pays the node key", `"miner":"`+u.node.ID())
 
 	signed := newBlockUser(t, func(cfg *node.Config) {

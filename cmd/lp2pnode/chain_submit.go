@@ -93,7 +93,7 @@ func adviseSubmitter(ctx context.Context, node *client.Client, err error) error 
 		}
 		if status, failed := node.Status(ctx); failed == nil && strings.HasPrefix(status.Agent, p2p.EphemeralAgent) {
 			return fmt.Errorf("the node at %s is ephemeral, so it has no file with the API token that this needs: "+
-				"set %s to the token that it has printed at its start, if any, or name a node that has a data directory with --api", node.Redacted(), tokenVariable)
+				"set %s to the token that it prints if you start it with --log-format human, or run a development chain with lp2pnode --dev", node.Redacted(), tokenVariable)
 		}
 		return fmt.Errorf("the node at %s takes blocks only with its API token: "+
 			"set %s to the content of the file api.token in its data directory", node.Redacted(), tokenVariable)

@@ -1,4 +1,4 @@
-// Package singleblock mines one block on the chain of a node, which neither mines nor signs anything for it.
+// Package singleblock mines blocks one at a time, on the tip of a node's chain or on an older block.
 package singleblock
 
 import (
@@ -63,8 +63,11 @@ func Add(ctx context.Context, node *client.Client, next Source, sealer miner.Sea
 
 // isOvertaken reports whether a block is on a side branch, or too far behind the tip to be kept on one.
 func isOvertaken(r *client.SubmittedBlock) bool {
-	isStored := r.Outcome == client.BlockStored || r.Outcome == client.BlockKnown
-	return isStored && !r.Best || r.Rule == "policy"
+	return isStored(r) && !r.Best || r.Rule == "policy"
+}
+
+func isStored(r *client.SubmittedBlock) bool {
+	return r.Outcome == client.BlockStored || r.Outcome == client.BlockKnown
 }
 
 // FromTemplates returns a Source of the node's templates, which have the waiting transactions. An empty payee stands for
