@@ -40,7 +40,7 @@ type cli struct {
 	settings *settings
 	options  *options // the settings of the command that runs; see withSettings
 	json     bool     // --json
-	isDev    bool     // --dev
+	dev      devRun
 	results  *printer // standard output, if withResults has redirected out; see emit
 
 	hasResult     bool        // show has printed one

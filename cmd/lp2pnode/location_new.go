@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/lp2pnode/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
@@ -137,9 +138,9 @@ func sayCreated(out io.Writer, dir, chainID string) {
 }
 
 // rememberDirectory notes the data directory, so that later commands know of its chain. A home directory
-// that cannot be written only costs them that.
+// that cannot be written only costs them that. A development chain is not noted, so that no command asks whether it is meant.
 func (o *options) rememberDirectory() {
-	if o.node.DataDir != "" && !o.isDev {
+	if o.node.DataDir != "" && !devchain.IsIn(o.node.DataDir) {
 		o.env.remember(o.node.DataDir)
 	}
 }

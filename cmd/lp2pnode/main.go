@@ -79,6 +79,9 @@ func abandonCommand(p *process, silently bool) {
 	if !silently {
 		_, _ = p.stderr.Write(p.warning(fmt.Sprintf("still busy %s after the signal: exiting now (the chain on disk is intact)", stopTimeout)))
 	}
+	if dir := p.temporary.Load(); dir != nil {
+		_ = os.RemoveAll(*dir) // There is no time left to report a failure.
+	}
 	p.queue.Flush(lastLineTime)
 	os.Exit(exitInterrupted)
 }
@@ -152,7 +155,9 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 			}
 		}
 		c.settings.command = cmd
-		c.locateCommand(cmd, args)
+		if !c.dev.isOn { // Without a location, no other node is looked for, and no settings file is read.
+			c.locateCommand(cmd, args)
+		}
 		return nil
 	}
 	c.settings.addFlags(withPurpose(root, toStart).Flags())

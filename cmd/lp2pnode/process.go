@@ -24,6 +24,7 @@ type process struct {
 	log            atomic.Pointer[logger] // nil unless the service has one
 	stops          chan os.Signal         // the signals that end the command
 	reloads        chan struct{}          // asks a node to read its settings again
+	temporary      atomic.Pointer[string] // a directory that must not outlast the process, or nil
 	service        sync.Once
 }
 
@@ -124,6 +125,13 @@ func (p *process) reloadRequests() <-chan struct{} {
 		return nil
 	}
 	return p.reloads
+}
+
+// removeIfAbandoned names a temporary directory to remove if the process exits before its command has ended, unless p is nil.
+func (p *process) removeIfAbandoned(dir string) {
+	if p != nil {
+		p.temporary.Store(&dir)
+	}
 }
 
 // useFormatOf makes the warnings of the process look like the other lines of a log, unless p is nil.

@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
-	"github.com/lp2pnode/lp2pnode/cmd/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -38,7 +37,7 @@ func newRun(c *cli) *cobra.Command {
 
 // startNode is the action of the commands that have --dev.
 func startNode(ctx context.Context, c *cli) error {
-	if c.isDev {
+	if c.dev.isOn {
 		return runDevNode(ctx, c)
 	}
 	return runNode(ctx, c)
@@ -55,8 +54,10 @@ func runNode(ctx context.Context, c *cli) error {
 	if err != nil {
 		return err
 	}
-	if o.isDev = c.isDev; !o.isDev && !o.ephemeral && devchain.IsIn(o.node.DataDir) { // It would mine as fast as the disk allows.
-		return usagef("%s has a development chain: start it with lp2pnode --dev --data-dir %[1]s", shellQuote(o.node.DataDir))
+	if !c.dev.isOn {
+		if err := o.refuseDevChain(); err != nil {
+			return err
+		}
 	}
 	log := newLogger(ctx, c.err, o)
 	defer log.human.release()
@@ -124,13 +125,21 @@ func (s *service) run(ctx context.Context, address *apiAddress) error {
 	select {
 	case <-ctx.Done():
 	case <-s.node.Ready():
-		if err := s.options.printBanner(s.out.stream, s.node); err != nil {
+		if err := s.greet(); err != nil {
 			s.log.Warn("cannot print the banner", "error", err)
 		}
 		s.log.human.release()
 		s.reportToSystemd(ctx)
 	}
 	return g.Wait()
+}
+
+// greet prints the banner.
+func (s *service) greet() error {
+	if s.dev.isOn {
+		return s.printDevBanner(s.node)
+	}
+	return s.options.printBanner(s.out.stream, s.node)
 }
 
 // reloadOnRequest reloads the settings at each SIGHUP until ctx ends.

@@ -96,7 +96,7 @@ func (c *cli) prepareChain(ctx context.Context, o *options, address *apiAddress,
 		defaults.LimitHeap(o.heap, pebbledb.CacheBytes(o.node.CacheSize), o.memory)
 	}
 	o.node.Logger = log
-	o.node.AnyFork = o.isDev
+	c.dev.configure(&o.node)
 	if err := o.setEditedGenesisAside(log); err != nil {
 		return nil, err
 	}

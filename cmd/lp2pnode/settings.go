@@ -42,7 +42,6 @@ type options struct {
 	access      accessOptions
 	name        string // of the node
 	ephemeral   bool
-	isDev       bool   // --dev
 	genesisFile string // "" is the built-in chain, or one that a peer has handed out
 	debug       bool
 	memory      uint64 // bytes that this process may use

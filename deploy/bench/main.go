@@ -42,7 +42,7 @@ func main() {
 
 // all returns every suite.
 func all() []suite {
-	return slices.Concat(network(), steady(), joining(), smallMachines(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{kernels(), follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
+	return slices.Concat(network(), steady(), joining(), smallMachines(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{kernels(), follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), development(), distant(), simulation()})
 }
 
 // run prints the table. With check, a missed goal is an error.

@@ -50,16 +50,9 @@ func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	})
 	t.Run("development chain", func(t *testing.T) {
 		p := &programmer{reader: newReader(t), programs: programs, isMined: true}
-		commands := slices.DeleteFunc(documentedCommands(t, developPage), func(c documentedCommand) bool {
-			return !strings.Contains(c.line, "dev.json")
-		})
-		p.output(commands[0].line)
-		p.node = p.launch(commands[1].line)
-		nodetest.Await(t, "the node", func() bool { return p.status("").PeerID != "" })
-		p.output("lp2pnode key new --no-passphrase && touch receipt.json")
-		p.recordThroughGateway()
-		p.expect("! lp2pnode chain mine | lp2pnode chain submit 2>&1", "is ephemeral")
-		p.expect("! lp2pnode token add app 2>&1", "ephemeral")
+		p.startDev(documentedCommands(t, developPage+"#Record through the HTTP gateway")[0].line)
+		p.output("touch receipt.json")
+		p.recordThroughGateway("--key", "alice")
 		p.stop()
 	})
 	t.Run("test ledger", func(t *testing.T) {
@@ -84,35 +77,22 @@ func TestReorgIsProvokedAsWritten(t *testing.T) {
 	if !ownNetwork(t) {
 		return
 	}
-	commands := slices.DeleteFunc(documentedCommands(t, httpAPIPage), func(c documentedCommand) bool {
-		return !strings.Contains(c.line, "reorg")
-	})
-	if len(commands) < 4 {
-		t.Fatalf("want a genesis file, two nodes and their blocks, got %v", commands)
-	}
+	commands := documentedCommands(t, "docs/mining.md#Mine blocks on demand")
 	p := &programmer{reader: newReader(t)}
-	p.output(commands[0].line)
-	p.node = p.launch(commands[1].line)
-	nodetest.Await(t, "the first node", func() bool { return p.status("").PeerID != "" })
-	p.startPeer(commands[2].line)
-
-	stream, stop := p.background("curl -sN 'http://127.0.0.1:9471/v1/events?kinds=block'")
+	p.startDev(commands[0].line)
+	url := regexp.MustCompile(`http://127\.0\.0\.1:\d+`).FindString(p.log.String())
+	stream, stop := p.background("curl -sN '" + url + "/v1/events?kinds=block'")
 	defer stop()
-	event := regexp.MustCompile(`(?m)^event: (\w+)\n`)
-	awaitEvents := func(want ...string) {
+	awaitEvents := func(what, pattern string) {
 		t.Helper()
-		nodetest.Await(t, fmt.Sprint("the events ", want), func() bool {
-			got := event.FindAllStringSubmatch(stream.String(), -1)
-			return slices.EqualFunc(got, want, func(m []string, name string) bool { return m[1] == name })
-		})
+		nodetest.Await(t, what, func() bool { return regexp.MustCompile("(?s)" + pattern).MatchString(stream.String()) })
 	}
-	awaitEvents("start")
-	p.output(commands[3].line)
-	awaitEvents("start", "block")
-	for _, c := range commands[4:] {
+	awaitEvents("the start of the stream", "event: start")
+	for _, c := range commands[1:] {
 		p.output(c.line)
+		awaitEvents("the block with the payment", `event: block.*"tx_count":1\b`)
 	}
-	awaitEvents("start", "block", "revert", "block", "block")
+	awaitEvents("the payment in a block of the new branch", `event: revert.*event: block.*"tx_count":1\b`)
 	p.stop()
 }
 
@@ -204,9 +184,8 @@ func (p *programmer) commands() (preparation, examples []string) {
 		switch has := func(part string) bool { return strings.Contains(c.line, part) }; {
 		case has("go mod "):
 			next = &examples
-		case has("reorg"): // TestReorgIsProvokedAsWritten
 		case listensForPages.MatchString(c.line): // TestGuestsReadOverWebSocketAndTCPWithTheFlagsOfTheManual
-		case has("~/test"), has("dev.json"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
+		case has("~/test"), has("--dev"), has(":9474/"), has("npm install"), forOtherChain.MatchString(c.line):
 		default:
 			*next = append(*next, c.line)
 		}
@@ -368,10 +347,10 @@ func (p *programmer) requireEventsOverWebSocket() {
 	}
 }
 
-// recordThroughGateway runs the page's three examples for the gateway.
-func (p *programmer) recordThroughGateway() {
+// recordThroughGateway runs the page's three examples for the gateway, which gets these further flags.
+func (p *programmer) recordThroughGateway(flags ...string) {
 	page := gatewayTutorial(p.t)
-	_, stop := p.background(regexp.MustCompile("lp2pnode serve [^`]+").FindString(page))
+	_, stop := p.background(regexp.MustCompile("lp2pnode serve [^`]+").FindString(page) + " " + strings.Join(flags, " "))
 	defer stop()
 	nodetest.Await(p.t, "the gateway", func() bool {
 		response, err := http.Get("http://127.0.0.1:9474/readyz")

@@ -257,6 +257,8 @@ func (r *reader) do(typed string) {
 		r.lab(typed)
 	case is(`^lp2pnode join `):
 		r.join(typed)
+	case is(`^lp2pnode --dev( |$)`):
+		r.startDev(typed)
 	case !is(`^lp2pnode( run)?( --|$)`):
 		r.printed = r.output(typed)
 	case is(peerAPI):
@@ -305,13 +307,24 @@ func (r *reader) start(line string) {
 		r.data = found[1]
 	}
 	r.node = r.launch(line)
-	if strings.Contains(line, "--mine=false --mine-alone") { // Its blocks are mined on demand.
-		nodetest.Await(r.t, line, func() bool { return r.status("").PeerID != "" })
-		return
-	}
 	nodetest.Await(r.t, line, func() bool {
 		return r.status("").Height >= 3 || r.status("").Height > 0 && strings.Contains(r.output("lp2pnode status"), "when there are transactions")
 	})
+}
+
+// startDev replaces the running node by that of a development chain, and pastes the line that it prints.
+func (r *reader) startDev(line string) {
+	r.t.Helper()
+	r.stop()
+	earlier := len(r.log.String())
+	r.node = r.launch(line, "TMPDIR="+r.dir)
+	var export string
+	nodetest.Await(r.t, line, func() bool {
+		export = exportLine.FindString(r.log.String()[earlier:])
+		return export != ""
+	})
+	r.data = r.output(export + `printf %s "$LP2P_DATA_DIR"`)
+	r.set("LP2P_DATA_DIR", r.data)
 }
 
 // join starts a second node as on another machine, and waits until it is connected.
