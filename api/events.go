@@ -25,7 +25,7 @@ import (
 
 const eventsDescription = `Server-sent events. With the header "Upgrade: websocket" the same events are messages
 {"event":…,"id":…,"data":…} of a WebSocket. The kinds are:
-start: the position where the stream begins. The data is its height and hash.
+start: the position where the stream begins. The data is its height and hash, and repeats the parameters account and confirmations.
 block: a block joined the best chain. The data is the block, or its header if headers=true.
 names: on a chain with organisations, it comes just before a block with transactions. The data maps each sender to its organisation.
 revert: the last block left the best chain. The data is its header.
@@ -36,9 +36,10 @@ final: on a chain with validators, a block became final, and all before it. The 
 stream begins with the last final block.
 The parameter kinds chooses among them. Those that you leave out cost the node nothing.
 With account, the data of each block and revert is height, hash, prev_hash, timestamp and transactions. That list has
-id, from, to, amount, fee, nonce and data of those that the account has sent or received, and may be empty.
-With confirmations, the stream stays so far behind the tip, and only a block that it has passed gets a revert.
-The id of start, block and revert is height:hash of the tip after the event. To resume a stream without gaps or
+id, from, to, amount, fee, nonce and data of those that the account has sent or received, and may be empty. It has no rewards.
+With confirmations, a block is sent once it has so many, or once it is final on a chain with validators. It is reverted
+if it leaves the best chain, or if a reorg to a shorter chain takes its confirmations away.
+The id of start, block and revert is the position after the event, as height:hash. To resume a stream without gaps or
 repeats, send the last id as from or in the header Last-Event-ID, as a browser's EventSource does. Events of
 transactions and peers are not repeated. An idle stream sends a comment or ping every 15 s. If the node does not know
 the position, it answers with status 410. A node that is behind opens the stream instead, with the header
@@ -55,19 +56,30 @@ const (
 )
 
 type eventsInput struct {
-	From          string             `query:"from" doc:"the position to continue from, height:hash; or genesis for all blocks; if absent, the tip"`
+	From          string             `query:"from" doc:"the position to continue from, height:hash; or genesis for all blocks; if absent, the tip or the last confirmed block"`
 	Headers       bool               `query:"headers" doc:"send only the headers of blocks"`
 	Kinds         []client.EventKind `query:"kinds" enum:"block,transaction,peer,final" doc:"send only events of these kinds, and start; block includes revert; if absent, all"`
 	Account       chain.Address      `query:"account" doc:"send only the transactions that this address has sent or received, also with a revert"`
-	Confirmations uint64             `query:"confirmations" maximum:"1000000" doc:"send a block only once it has this many confirmations; without from, begin after the last such block"`
+	Confirmations uint64             `query:"confirmations" maximum:"1000000" doc:"send a block only once it has this many confirmations, or is final on a chain with validators"`
 	LastEventID   string             `header:"Last-Event-ID" doc:"overrides from"`
+}
+
+// Resolve implements huma.Resolver. It refuses an empty filter, which huma takes for an absent one, so that a script with
+// an unset variable does not get the unconfirmed payments of everybody.
+func (in *eventsInput) Resolve(ctx huma.Context) []error {
+	url := ctx.URL()
+	query := url.Query()
+	if query.Has("confirmations") && query.Get("confirmations") == "" {
+		return []error{&huma.ErrorDetail{Location: "query.confirmations", Message: "want a number, got nothing"}}
+	}
+	if _, err := chain.ParseAddress(string(in.Account)); err != nil && query.Has("account") {
+		return []error{&huma.ErrorDetail{Location: "query.account", Message: err.Error()}}
+	}
+	return nil
 }
 
 // events streams what happens until the client disconnects or the node stops.
 func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
-	if _, err := chain.ParseAddress(string(in.Account)); err != nil && in.Account != "" {
-		return nil, newProblem(http.StatusUnprocessableEntity, "query.account: %v", err)
-	}
 	at, err := h.position(in)
 	if err != nil {
 		return nil, err
@@ -75,7 +87,10 @@ func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamRes
 	state := lookupStateOf(ctx)
 	lacksPin := h.node.Ledger().LacksPin()
 	if at == (chain.Cursor{}) && !lacksPin {
-		at = tipOf(h.node)
+		at, err = h.node.Ledger().LastConfirmed(in.Confirmations)
+		if err != nil {
+			return nil, err
+		}
 	}
 	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
 	f.filter = client.EventFilter{Account: in.Account, Confirmations: in.Confirmations}
@@ -109,7 +124,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, f *follower) {
 	}
 }
 
-// position returns where the client wants to begin, or zero for the tip.
+// position returns where the client wants to begin, or zero if it has not said so.
 func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	name, text := "query.from", in.From
 	if in.LastEventID != "" {
@@ -128,12 +143,16 @@ func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	if err != nil {
 		return at, newProblem(http.StatusUnprocessableEntity, "%s: %v", name, err)
 	}
+	if at == (chain.Cursor{}) {
+		return at, unknownPosition(at)
+	}
 	return at, nil
 }
 
-func tipOf(n *node.Node) chain.Cursor {
-	tip := n.Ledger().Tip().Tip
-	return tip.Cursor()
+// unknownPosition returns the problem for a position that names a block which the node lacks.
+func unknownPosition(at chain.Cursor) *problem {
+	return newProblem(http.StatusGone, "from %s: %v; continue from a block that this node has "+
+		"(GET /v1/blocks/HEIGHT shows its hash), or read all blocks with from=genesis", client.EventID(at), ledger.ErrUnknownCursor)
 }
 
 // eventWriter sends events to one client. An error means that the client has left or is too slow.
@@ -149,7 +168,7 @@ type follower struct {
 	headers bool
 	filter  client.EventFilter
 	kinds   []client.EventKind      // that the client asked for; empty: all
-	at      chain.Cursor            // the tip after the last event; zero while a stream from the tip waits for the pin
+	at      chain.Cursor            // the position after the last event; zero while a stream without one waits for the pin
 	pool    uint64                  // position in the log of the pool
 	peers   map[peer.ID]peerSummary // as last sent
 	final   uint64                  // height of the final block that was last sent
@@ -166,10 +185,9 @@ type peerSummary struct {
 // newFollower returns a follower of the blocks after a position, and of transactions and peers
 // from now on. If the node does not know the position, it also returns a problem with status 410.
 func newFollower(n *node.Node, at chain.Cursor, headers bool, kinds ...client.EventKind) (*follower, error) {
-	_, _, err := n.Ledger().Since(at, 1)
+	err := n.Ledger().CheckCursor(at)
 	if errors.Is(err, ledger.ErrUnknownCursor) {
-		err = newProblem(http.StatusGone, "from %s: %v; continue from a block that this node has "+
-			"(GET /v1/blocks/HEIGHT shows its hash), or read all blocks with from=genesis", client.EventID(at), err)
+		err = unknownPosition(at)
 	}
 	f := &follower{node: n, headers: headers, kinds: kinds, at: at}
 	_, f.pool = n.Ledger().Pool().AddedSince(0, 0)
@@ -193,8 +211,7 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 		}
 	}
 	memory := memoryOf(ctx).work
-	events := []client.Message{newEvent(client.EventStart, f.at)} // an EventSource drops an event without data
-	events[0].ID = client.EventID(f.at)
+	events := []client.Message{f.startEvent()}
 	for {
 		for _, e := range events {
 			if ctx.Err() != nil || out.send(ctx, e) != nil {
@@ -231,6 +248,17 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 	}
 }
 
+// startEvent returns the first event. It has data, because an EventSource drops an event without any, and it repeats the
+// filter, so that a client can tell that this applies.
+func (f *follower) startEvent() client.Message {
+	e := newEvent(client.EventStart, struct {
+		chain.Cursor
+		client.EventFilter
+	}{f.at, f.filter})
+	e.ID = client.EventID(f.at)
+	return e
+}
+
 // readsBlocks reports whether next may read a block.
 func (f *follower) readsBlocks() bool {
 	return f.wants(client.EventBlock) || f.wants(client.EventTransaction)
@@ -246,10 +274,8 @@ func dataBytes(events []client.Message) (size int64) {
 // next returns the next events: some transactions and the block after them, or changes of peers.
 // It returns none if the client has seen everything.
 func (f *follower) next() (events []client.Message, err error) {
-	for hasMoved := f.wants(client.EventTransaction); hasMoved && len(events) == 0 && err == nil; { // All may be of other accounts.
-		before := f.pool
+	if f.wants(client.EventTransaction) {
 		events, err = f.transactionEvents()
-		hasMoved = f.pool != before
 	}
 	if err == nil && f.wants(client.EventBlock) {
 		events, err = f.blockEvents(events)
@@ -270,32 +296,42 @@ func (f *follower) next() (events []client.Message, err error) {
 
 // blockEvents appends the next new or reverted block to events.
 func (f *follower) blockEvents(events []client.Message) ([]client.Message, error) {
-	steps, next, err := f.nextStep()
+	steps, err := f.nextStep()
 	if err != nil {
 		return nil, err
 	}
 	for _, step := range steps {
-		e := client.Message{Event: client.EventBlock, ID: client.EventID(next), Data: step.Block.Raw()}
+		e := client.Message{Event: client.EventBlock, Data: f.dataOf(step)}
+		f.at = step.Block.Cursor()
 		if step.Revert {
 			e.Event = client.EventRevert
+			f.at = chain.Cursor{Height: step.Block.Height - 1, Hash: step.Block.PrevHash}
 		}
-		if f.filter.Account != "" {
-			e.Data = newEvent(e.Event, f.accountBlock(step.Block)).Data
-		} else if step.Revert || f.headers {
-			e.Data = step.Block.Header.Canonical()
-		}
-		if names, err := namesOf(f.node, step.Block.Transactions...); err != nil {
+		e.ID = client.EventID(f.at)
+		listed := slices.DeleteFunc(step.Block.Transactions, func(tx *chain.Transaction) bool { return !f.concerns(tx) })
+		if names, err := namesOf(f.node, listed...); err != nil {
 			return nil, err
 		} else if len(names) > 0 && !step.Revert {
 			events = append(events, newEvent("names", names))
 		}
 		events = append(events, e)
 	}
-	f.at = next
 	return events, nil
 }
 
-func (f *follower) transactionEvents() (events []client.Message, err error) {
+// transactionEvents returns the next transactions of the mempool that concern the client, or none if it has seen them all.
+func (f *follower) transactionEvents() ([]client.Message, error) {
+	for {
+		before := f.pool
+		events, err := f.scanPool()
+		if err != nil || len(events) > 0 || f.pool == before {
+			return events, err
+		}
+	}
+}
+
+// scanPool returns the events for a limited part of the mempool's log, all of which may concern other accounts.
+func (f *follower) scanPool() (events []client.Message, err error) {
 	ids, last := f.node.Ledger().Pool().AddedSince(f.pool, maxTransactions)
 	f.pool = last
 	for i, id := range ids {

@@ -37,7 +37,11 @@ func (f *follower) awaitPosition(ctx context.Context, out eventWriter, idle <-ch
 		return false, nil
 	}
 	if f.at == (chain.Cursor{}) {
-		f.at = tipOf(f.node)
+		confirmed, err := f.node.Ledger().LastConfirmed(f.filter.Confirmations)
+		if err != nil {
+			return false, err
+		}
+		f.at = confirmed
 	}
 	ctx, leave := context.WithCancel(ctx)
 	defer leave()

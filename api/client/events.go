@@ -45,8 +45,8 @@ const (
 // Message is an event in JSON, GET /v1/events.
 type Message struct {
 	Event EventKind       `json:"event" enum:"start,block,revert,transaction,peer,final,names"`
-	ID    string          `json:"id,omitempty" doc:"height:hash of the tip after it; the position to resume from"`
-	Data  json.RawMessage `json:"data,omitempty" doc:"a block, the header of a reverted block, a transaction with its id, a peer, the height and hash of a final block, or the organisations of the senders in the next block"`
+	ID    string          `json:"id,omitempty" doc:"the position after it, as height:hash, from which a stream can resume"`
+	Data  json.RawMessage `json:"data,omitempty" doc:"a block, the header of a reverted block, an account's part of either, a transaction with its id, a peer, the height and hash of a final block, or the organisations of the senders in the next block"`
 }
 
 // PoolTransaction is the data of an EventTransaction.
@@ -57,8 +57,8 @@ type PoolTransaction struct {
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 }
 
-// Event is an event of a node. At is the tip after it. Of the other fields, only that of its kind
-// is set.
+// Event is an event of a node. At is the position after it, from which a stream can resume. Of the other
+// fields, only that of its kind is set.
 type Event struct {
 	Kind        EventKind
 	At          chain.Cursor
@@ -165,7 +165,13 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // If you name kinds, the node sends only these, which costs it less. EventBlock includes
 // EventRevert.
 func (c *Client) Events(ctx context.Context, from chain.Cursor, kinds ...EventKind) iter.Seq2[Event, error] {
-	return c.FilteredEvents(ctx, from, EventFilter{}, kinds...)
+	return func(yield func(Event, error) bool) {
+		for e, err := range c.FilteredEvents(ctx, from, EventFilter{}, kinds...) {
+			if e.Kind != EventStart && !yield(e, err) {
+				return
+			}
+		}
+	}
 }
 
 // changes returns a channel that is ready when the tip or the final block may have changed, until ctx
@@ -208,19 +214,20 @@ func (s *subscription) run(ctx context.Context) error {
 
 // subscription is one stream of events, over all its connections.
 type subscription struct {
-	client    *Client
-	kinds     []EventKind // none: all
-	filter    EventFilter
-	bare      bool // events have only their kind, and a new connection begins at the tip
-	yield     func(Event) bool
-	at        chain.Cursor // the tip after the last event
-	connected bool         // at least once
-	names     *Names       // for the next block
-	received  bool         // an event other than start, by this connection
+	client     *Client
+	kinds      []EventKind // none: all
+	filter     EventFilter
+	bare       bool // events have only their kind, and a new connection begins at the tip
+	yield      func(Event) bool
+	at         chain.Cursor // the tip after the last event
+	connected  bool         // at least once
+	names      *Names       // for the next block
+	received   bool         // an event other than start, by this connection
+	isFiltered bool         // the node of this connection has acknowledged the filter
 
-	hasStarted bool            // a node has accepted the position
-	final      chain.Cursor    // of the last EventFinal
-	trail      []*chain.Header // of the last blocks up to at, the oldest first
+	hasStarted bool         // a node has accepted the position
+	final      chain.Cursor // of the last EventFinal
+	trail      trail
 }
 
 // connect yields the events of one connection, and returns why it ended.
@@ -246,6 +253,9 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 	if hasStatus(err, http.StatusGone) {
 		return s.handleUnknownPosition(ctx, node, r, err)
 	}
+	if hasStatus(err, http.StatusUnprocessableEntity) && s.onlyFilterMayBeRefused() {
+		return cannotFilter(node)
+	}
 	if err != nil {
 		return err
 	}
@@ -257,11 +267,12 @@ func (s *subscription) connect(ctx context.Context, node *Client) error {
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4096), maxEventBytes)
 	m := &Message{}
+	s.isFiltered = false
 	for lines.Scan() {
 		if len(lines.Bytes()) > 0 {
 			err = m.addLine(lines.Bytes())
 		} else {
-			err = s.handle(m)
+			err = s.handle(node, m)
 			if err == nil && m.Event == EventStart && r.view.Known && !s.bare {
 				s.beginTrail(ctx, node, r.view)
 			}
@@ -319,7 +330,7 @@ func (m *Message) addLine(line []byte) error {
 }
 
 // handle yields the event of a message, if its kind is known.
-func (s *subscription) handle(m *Message) error {
+func (s *subscription) handle(node *Client, m *Message) error {
 	switch m.Event {
 	case EventStart, EventBlock, EventRevert, EventTransaction, EventPeer, EventFinal:
 	case eventNames:
@@ -335,11 +346,11 @@ func (s *subscription) handle(m *Message) error {
 		s.yield(Event{Kind: m.Event})
 		return nil
 	}
-	parse := m.parse
-	if s.filter.Account != "" {
-		parse = m.parseOfAccount
+	if !s.isFiltered && !s.filter.isAcknowledgedBy(m) {
+		return cannotFilter(node)
 	}
-	e, err := parse(s.at)
+	s.isFiltered = true
+	e, err := s.parse(m)
 	if err != nil {
 		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.Redacted(), err)
 	}
@@ -354,4 +365,12 @@ func (s *subscription) handle(m *Message) error {
 		return errStopped
 	}
 	return nil
+}
+
+// parse returns the event of the stream's next message.
+func (s *subscription) parse(m *Message) (Event, error) {
+	if s.filter.Account != "" {
+		return m.parseOfAccount(s.at, s.filter.Account)
+	}
+	return m.parse(s.at)
 }

@@ -9,21 +9,64 @@ import (
 )
 
 // A node can revert only the blocks that it has. If a stream changes to a node that has never seen its last
-// blocks, the client has to revert those itself, so it keeps their headers.
+// blocks, the client has to revert those itself, so it keeps the events for that.
 
-// maxTrail is how many blocks a stream can revert by itself.
-const maxTrail = 1000
+const (
+	maxTrail             = 1000   // blocks that a stream can revert by itself
+	maxTrailTransactions = 20_000 // of an account in these blocks; the last block may exceed it
+)
+
+// trail has the events that would revert the last blocks up to a stream's position, the oldest first.
+type trail struct {
+	reverts      []Event
+	transactions int // in the reverts of an account's stream
+}
+
+// push adds a block of which the stream has sent either the whole or an account's part.
+func (t *trail) push(b *chain.Block, part *AccountBlock) {
+	revert := Event{Kind: EventRevert}
+	if part != nil {
+		own := *part // The caller may change what it gets.
+		own.Transactions = slices.Clone(part.Transactions)
+		revert.Account = &own
+		revert.At = chain.Cursor{Height: part.Height - 1, Hash: part.PrevHash}
+	} else {
+		revert.Header = new(b.Header) // A pointer into the block would keep its transactions.
+		revert.At = chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}
+	}
+	t.reverts = append(t.reverts, revert)
+	t.transactions += transactionsIn(revert)
+	for len(t.reverts) > maxTrail || len(t.reverts) > 1 && t.transactions > maxTrailTransactions {
+		t.transactions -= transactionsIn(t.reverts[0])
+		t.reverts[0] = Event{}
+		t.reverts = t.reverts[1:]
+	}
+}
+
+// pop removes the last block, and returns its revert.
+func (t *trail) pop() Event {
+	last := t.reverts[len(t.reverts)-1]
+	t.reverts = t.reverts[:len(t.reverts)-1]
+	t.transactions -= transactionsIn(last)
+	return last
+}
+
+func transactionsIn(revert Event) int {
+	if revert.Account == nil {
+		return 0
+	}
+	return len(revert.Account.Transactions)
+}
 
 // followTrail keeps the trail in step with an event.
 func (s *subscription) followTrail(e Event) {
 	switch {
-	case e.Block != nil:
-		header := e.Block.Header // A pointer into the block would keep its transactions.
-		s.trail = append(s.trail[max(0, len(s.trail)+1-maxTrail):], &header)
+	case e.Kind == EventBlock:
+		s.trail.push(e.Block, e.Account)
 	case e.Kind == EventFinal:
 		s.final = e.Final
-	case e.Kind == EventRevert && len(s.trail) > 0:
-		s.trail = s.trail[:len(s.trail)-1]
+	case e.Kind == EventRevert && len(s.trail.reverts) > 0:
+		s.trail.pop()
 	}
 }
 
@@ -34,7 +77,7 @@ func (s *subscription) beginTrail(ctx context.Context, node *Client, view chainv
 	if view.Recoveries != "" {
 		settled = 0
 	}
-	if len(s.trail) > 0 || s.at.Height <= settled || !s.wantsBlocks() || s.filter.Account != "" {
+	if len(s.trail.reverts) > 0 || s.at.Height <= settled || !s.wantsBlocks() {
 		return
 	}
 	count := min(s.at.Height-settled, maxTrail)
@@ -46,7 +89,32 @@ func (s *subscription) beginTrail(ctx context.Context, node *Client, view chainv
 		}
 		at = chain.Cursor{Height: h.Height - 1, Hash: h.PrevHash}
 	}
-	s.trail = headers
+	for _, h := range headers {
+		b := &chain.Block{Header: *h}
+		if s.filter.Account == "" {
+			s.trail.push(b, nil)
+		} else if part := s.fetchPart(ctx, node, b); part != nil {
+			s.trail.push(nil, part)
+		} else {
+			s.trail = trail{} // It must have no gap.
+		}
+	}
+}
+
+// fetchPart returns the account's part of a block of which the stream has only the header, or nil. Whole blocks are
+// large, so it fetches only the last few, and only if the client has another node to change to.
+func (s *subscription) fetchPart(ctx context.Context, node *Client, b *chain.Block) *AccountBlock {
+	if b.TxCount == 0 {
+		return NewAccountBlock(b, s.filter.Account)
+	}
+	if s.client.list == nil || s.at.Height-b.Height >= SettledConfirmations {
+		return nil
+	}
+	whole, err := node.Block(unconfirmed(ctx), b.Hash.String())
+	if err != nil || whole.Hash != b.Hash {
+		return nil
+	}
+	return NewAccountBlock(whole, s.filter.Account)
 }
 
 func (s *subscription) wantsBlocks() bool {
@@ -58,22 +126,22 @@ func (s *subscription) revertUnknown(ctx context.Context, node *Client) (bool, e
 	if !s.wantsBlocks() && s.hasStarted { // No event depends on the position.
 		return s.restartAtTip(ctx, node)
 	}
-	if len(s.trail) == 0 {
+	reverts := s.trail.reverts
+	if len(reverts) == 0 {
 		return false, nil
 	}
-	theirs, err := node.Headers(unconfirmed(ctx), s.trail[0].Height-1, len(s.trail))
+	theirs, err := node.Headers(unconfirmed(ctx), reverts[0].At.Height, len(reverts))
 	if err != nil {
 		return false, err
 	}
-	common := 0 // how many headers of the trail have a parent that the node has
-	for common < len(theirs) && theirs[common].Hash == s.trail[common].PrevHash {
+	common := 0 // how many blocks of the trail have a parent that the node has
+	for common < len(theirs) && theirs[common].Hash == reverts[common].At.Hash {
 		common++
 	}
-	for common > 0 && len(s.trail) >= common {
-		last := s.trail[len(s.trail)-1]
-		s.trail = s.trail[:len(s.trail)-1]
-		s.at = chain.Cursor{Height: last.Height - 1, Hash: last.PrevHash}
-		if !s.yield(Event{Kind: EventRevert, At: s.at, Header: last}) {
+	for common > 0 && len(s.trail.reverts) >= common {
+		revert := s.trail.pop()
+		s.at = revert.At
+		if !s.yield(revert) {
 			return false, errStopped
 		}
 	}
