@@ -86,7 +86,8 @@ func (d *driver) signWithHigherFee(ctx context.Context, it *item, spent uint64) 
 	}
 	why := d.check(t, lowest)
 	if cost := spent + t.Fee - old.Fee; why == nil && cost > d.account.Balance {
-		why = fmt.Errorf("the key would need %d coins with a fee of %d, and has %d", cost, t.Fee, d.account.Balance)
+		why = fmt.Errorf("the key would need %d coins, of which %d are pending and %d raise the fee to %d, but it has %d",
+			cost, spent, t.Fee-old.Fee, t.Fee, d.account.Balance)
 	}
 	if why != nil {
 		d.warnOfKeptFee(it, why)

@@ -99,6 +99,7 @@ type AccountInfo struct {
 	chain.Account
 	NextNonce uint64 // of the sender's next transaction, after those in the pool
 	Pending   int    // the sender's transactions in the pool
+	Debit     uint64 // the coins that those will take from the balance
 }
 
 // Account returns an account. It is zero if it was never used.
@@ -110,5 +111,5 @@ func (l *Ledger) Account(a chain.Address) (AccountInfo, error) {
 		return AccountInfo{}, fmt.Errorf("read account %s: %w", a, err)
 	}
 	pending, next := l.txs.pool.Sender(a, account)
-	return AccountInfo{Account: account, NextNonce: next, Pending: pending}, nil
+	return AccountInfo{Account: account, NextNonce: next, Pending: pending, Debit: l.txs.pool.Debit(a)}, nil
 }

@@ -32,7 +32,7 @@ func TestAddRefusesWithTheRightErrorAndRule(t *testing.T) {
 		{"used nonce", Config{}, move(4, 0, 1, ""), chain.ErrInvalidState, chain.RuleNonce, "6, got "},
 		{"nonce beyond the window", Config{}, move(69, 0, 1, ""), chain.ErrInvalidState, chain.RuleNonce, "want 6 (or up to 68"},
 		{"last nonce of all", Config{}, move(canonical.MaxInteger, 0, 1, ""), chain.ErrInvalidState, chain.RuleOverflow, ""},
-		{"overdraft with what is pending", Config{}, move(6, 30, 11, b), chain.ErrInvalidState, chain.RuleBalance, "amount 30 + fee 11 beside 1 pending, got "},
+		{"overdraft with what is pending", Config{}, move(6, 30, 11, b), chain.ErrInvalidState, chain.RuleBalance, "amount 30 + fee 11 + 60 pending, got 100"},
 		{"overdraft behind a gap", Config{}, move(8, 41, 0, b), chain.ErrInvalidState, chain.RuleBalance, ""},
 		{"replacement that later ones cannot afford", Config{}, move(5, 90, 11, b), chain.ErrInvalidState, chain.RuleBalance, ""},
 		{"sum that overflows", Config{}, move(6, 1<<64-1, 2, b), chain.ErrInvalidState, chain.RuleBalance, ""},

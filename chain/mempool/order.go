@@ -170,21 +170,39 @@ func (s *sender) checkBalance(tx *chain.Transaction) error {
 		earlier -= debitOf(e.tx)
 	}
 	left := spendable(s.account.Balance - earlier) // there is enough, or those entries would not be here
-	before, others := left, at
 	ok := left.pay(tx)
 	for _, e := range later {
-		if ok && !left.pay(e.tx) {
-			ok, others = false, len(s.list)
-		}
+		ok = ok && left.pay(e.tx)
 	}
 	if ok {
 		return nil
 	}
-	want := fmt.Sprintf("amount %d + fee %d", tx.Amount, tx.Fee)
-	if others > 0 {
-		want += fmt.Sprintf(" beside %d pending", others)
+	return lowBalance(tx, s.account.Balance, earlier, later)
+}
+
+// lowBalance returns the refusal of tx, whose terms add up to more than the balance. earlier is what the transactions
+// before tx take. A payment to oneself needs its amount when it is executed, and leaves that amount to the later ones.
+func lowBalance(tx *chain.Transaction, balance, earlier uint64, later []*entry) error {
+	taken := earlier
+	pending := earlier // what the other transactions need
+	for _, e := range later {
+		pending = max(pending, taken+e.tx.Amount+e.tx.Fee)
+		taken += debitOf(e.tx)
 	}
-	return chain.InvalidState(chain.RuleBalance, want, uint64(before))
+	want := fmt.Sprintf("amount %d + fee %d", tx.Amount, tx.Fee)
+	returnsAmount := debitOf(tx) != tx.Amount+tx.Fee
+	if returnsAmount {
+		left := spendable(balance - earlier)
+		if left.pay(tx) { // Only a later one fails.
+			want = fmt.Sprintf("fee %d", tx.Fee)
+		} else {
+			pending = earlier
+		}
+	}
+	if pending > 0 {
+		want += fmt.Sprintf(" + %d pending", pending)
+	}
+	return chain.InvalidState(chain.RuleBalance, want, balance)
 }
 
 // walk visits the packages of the pool, best first, in O(log n) for each. The pool must not
