@@ -27,7 +27,7 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 	}
 	a, err := h.node.Ledger().Account(in.Address)
 	return ok(client.Account{
-		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending,
+		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending, PendingDebit: a.Debit,
 		Organisation: a.Writer().Name(), Writer: a.Writer(),
 		StrandedAmount: h.node.Ledger().Pool().Gap(in.Address).Amount,
 		Dropped:        h.node.Ledger().Pool().DroppedAt(in.Address, a.NextNonce),

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/internal/reverted"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -18,9 +19,9 @@ import (
 )
 
 const (
-	maxPageBytes            = 4 << 20 // a page of blocks ends after this, but has at least one
-	maxBranchBlocks         = 200     // shown of each branch of a reorg
-	maxRevertedTransactions = 1000
+	maxPageBytes            = 4 << 20            // a page of blocks ends after this, but has at least one
+	maxBranchBlocks         = reverted.MaxBlocks // shown of each branch of a reorg
+	maxRevertedTransactions = reverted.MaxTransactions
 )
 
 // genesis returns the parameters that define the chain (protocol §3).

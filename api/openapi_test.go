@@ -82,10 +82,10 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/accounts/{address}/pending", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
-		"/v1/records", "/v1/records/{sha256}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status", "/v1/template",
+		"/v1/records", "/v1/records/{sha256}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/reverted", "/v1/sign-in", "/v1/status", "/v1/template",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
@@ -307,6 +307,9 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"reorgs", "/v1/reorgs", nil, 200},
 		{"reorg", "/v1/reorgs/0", nil, 200},
 		{"reorg", "/v1/reorgs/1", nil, 404},
+		{"reverted", "/v1/reverted", nil, 200},
+		{"reverted", "/v1/reverted?id=x", nil, 422},
+		{"accountPending", "/v1/accounts/" + string(sender) + "/pending", nil, 200},
 		{"transaction", "/v1/transactions/" + mined.ID().String(), nil, 200},
 		{"transaction", "/v1/transactions/" + waits.ID().String(), nil, 200},
 		{"transaction", "/v1/transactions/" + unknown, nil, 200},

@@ -20,6 +20,8 @@ var (
 	beforeHash  = []byte(`,"hash":`)
 	beforeNonce = []byte(`,"nonce":`)
 	beforeFee   = []byte(`,"fee":`)
+	beforeFrom  = []byte(`,"from":"`)
+	beforeTo    = []byte(`,"to":"`)
 )
 
 // The lengths of the fields of a header that have a fixed size.
@@ -91,4 +93,13 @@ func SummarizeBlock(header, txs []byte) (BlockSummary, error) {
 		return BlockSummary{}, fmt.Errorf("%d fees for %d transactions", count, summary.Header.TxCount)
 	}
 	return summary, nil
+}
+
+// PartiesOf returns the sender and the receiver in the canonical bytes of a transaction. A record has no receiver.
+func PartiesOf(tx []byte) (from, to Address) {
+	_, rest, _ := bytes.Cut(tx, beforeFrom)
+	sender, rest, _ := bytes.Cut(rest, []byte(`"`))
+	_, rest, _ = bytes.Cut(rest, beforeTo)
+	receiver, _, _ := bytes.Cut(rest, []byte(`"`))
+	return Address(sender), Address(receiver)
 }

@@ -89,3 +89,13 @@ func TestSummaryRefusesFeesThatDoNotFitTheHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredTransactionNamesItsPartiesWhateverItsText(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		to := rapid.SampledFrom([]chain.Address{"", "ben"}).Draw(t, "to")
+		tx := chain.NewTransaction(chain.Transaction{From: "anna", To: to, Data: misleadingText(t) + `,"to":"cleo",` + misleadingText(t)})
+		if from, got := chain.PartiesOf(tx.Raw()); from != "anna" || got != to {
+			t.Fatalf("got %q and %q from %s", from, got, tx.Raw())
+		}
+	})
+}

@@ -117,10 +117,10 @@ func newSingle(baseURL string) *Client {
 		if c.base = baseURL[strings.LastIndexByte(baseURL, '@')+1:]; c.base != baseURL {
 			advice = ", and percent-encoding for special characters of a password"
 		}
-		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471%s", c.base, advice)
+		c.err = fmt.Errorf("%w %.100q: want a URL such as http://127.0.0.1:9471%s", apilist.ErrInvalid, c.base, advice)
 	case apilist.IsAmbiguous(address):
 		c.base = "…" + address[strings.LastIndexByte(address, '@'):]
-		c.err = fmt.Errorf("invalid API address %.100q: in a list, begin each address that has a password with http:// or https://", c.base)
+		c.err = fmt.Errorf("%w %.100q: in a list, begin each address that has a password with http:// or https://", apilist.ErrInvalid, c.base)
 	case strings.Contains(u.Path, "@"): // a password with a slash looks like a port and a path
 		c.base = "…" + address[strings.LastIndexByte(address, '@'):]
 	case u.User != nil:

@@ -318,6 +318,8 @@ type Account struct {
 	NextNonce uint64        `json:"next_nonce" doc:"nonce for its next transaction, after the waiting ones"`
 	Pending   int           `json:"pending" doc:"number of its waiting transactions"`
 
+	PendingDebit uint64 `json:"pending_debit,omitempty" doc:"coins that its waiting transactions will take from the balance, including their fees"`
+
 	Organisation string       `json:"organisation,omitempty" doc:"in whose name the key writes or wrote"`
 	Writer       chain.Writer `json:"writer,omitzero" doc:"set for a key of an organisation, also for one that is only proposed"`
 

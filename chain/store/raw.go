@@ -54,6 +54,12 @@ func (s *Store) BlockSummary(hash chain.Hash) (chain.BlockSummary, error) {
 	})
 }
 
+// RawTransactions returns the canonical bytes of each transaction of a stored block that has some. The caller must not
+// change them.
+func (s *Store) RawTransactions(block chain.Hash) ([][]byte, error) {
+	return s.read(func(v view) ([][]byte, error) { return s.transactionsOf(v, block) })
+}
+
 // checkedHeader returns the canonical header in a header row, if it has the hash in the row's key.
 func checkedHeader(key, value []byte) ([]byte, error) {
 	row, err := decodeHeaderValue(key, value)

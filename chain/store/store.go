@@ -153,7 +153,7 @@ type Store struct {
 	rules   *chain.Rules
 	db      *database
 	onStage func(stage string, d time.Duration)
-	txs     lru.Cache[chain.Hash, [][]byte] // of the last blocks from which IncludedTransaction took one
+	txs     lru.Cache[chain.Hash, [][]byte] // of the last blocks that IncludedTransaction or RawTransactions has read
 
 	committing sync.Mutex // one Commit at a time; taken before mu
 	keys       publicKeys // of the accounts of recent commits; guarded by committing

@@ -87,6 +87,35 @@ func (p Pattern) Matches(id string) bool {
 	return strings.HasPrefix(id, p.head) && strings.HasSuffix(id, p.tail)
 }
 
+// FullHash returns the hash that a pattern spells out, and reports whether it does.
+func (p Pattern) FullHash() (chain.Hash, bool) {
+	if len(p.head) != hashSize {
+		return chain.Hash{}, false
+	}
+	hash, err := chain.ParseHash(p.head)
+	return hash, err == nil
+}
+
+// MatchesHash is Matches for a hash, and quick enough to try thousands. The zero Pattern matches every hash.
+func (p Pattern) MatchesHash(h chain.Hash) bool {
+	return hasDigitsAt(h, 0, p.head) && hasDigitsAt(h, hashSize-len(p.tail), p.tail)
+}
+
+// hasDigitsAt reports whether the text of a hash has some hex digits at an offset.
+func hasDigitsAt(h chain.Hash, offset int, digits string) bool {
+	for i := range len(digits) {
+		at := offset + i
+		value := h[at/2] & 0xf
+		if at%2 == 0 {
+			value = h[at/2] >> 4
+		}
+		if digits[i] != hexDigits[value] {
+			return false
+		}
+	}
+	return true
+}
+
 // First returns the hash or public key at which the search of a sorted index starts.
 func (p Pattern) First() []byte {
 	if p.Kind != Account {

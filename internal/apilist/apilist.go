@@ -2,10 +2,14 @@
 package apilist
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
 )
+
+// ErrInvalid begins the error of each call of a client whose address is malformed.
+var ErrInvalid = errors.New("invalid API address")
 
 // blank matches white space and invisible characters, which separate the entries of every list.
 const blank = `\s\v\x{85}\p{Z}\p{Cf}`
