@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -98,6 +99,38 @@ func TestDroppedPaymentIsNotPaidUntilItReturns(t *testing.T) {
 	s.mine(4, "", 6)
 	b.awaitText("#followed", "has 6 confirmations")
 	b.checkPage(s.url)
+}
+
+func TestAccountShowsAPaymentThatAReorgHasReverted(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	s := newForkScene(t)
+	tx := s.earnAndPay()
+	s.mine(4, "", 1)
+	b.open(s.url + "/#/account/" + string(tx.To))
+	b.awaitText("main", "+20")
+	s.reorg()
+	b.awaitText("#reverted", "dropped from the mempool")
+	b.awaitText("main", "The best chain has no entry for this account.")
+	b.checkPage(s.url)
+
+	s.mine(payer, "", 1)
+	if err := s.SubmitTransaction(t.Context(), tx); err != nil {
+		t.Fatal(err)
+	}
+	b.awaitText("#reverted", "waiting in the mempool")
+	s.mine(4, "", 1)
+	b.await(`document.querySelector("#reverted").innerText === "" && document.body.innerText.includes("+20")`)
+}
+
+func TestPayFormCountsTheCoinsOfPendingPayments(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	s := newForkScene(t)
+	tx := s.earnAndPay()
+	b.keepKey(payer)
+	b.open(s.url + "/#/pay/" + string(tx.To))
+	b.awaitText(".pay", "50 coins")
+	b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent("31"+kb.Enter))
+	b.awaitText(".pay .error", "You have 50 coins, but this payment takes 31, and your pending transactions take 20.")
 }
 
 func TestDroppedPaymentThatHadNoBlockLeadsToAHistory(t *testing.T) {

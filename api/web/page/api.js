@@ -32,6 +32,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{height: number, block: string, index: number}} Location
  * @typedef {{tip: Cursor, length: number, work: string, blocks?: BlockInfo[]}} Branch
  * @typedef {{id: string, was: Location, state: string, now?: Location}} RevertedTransaction
+ * @typedef {{id: string, was: Location, state: string, timestamp: number, reverted_at: string, transaction: Transaction}} RevertedEntry
+ * @typedef {{transactions: RevertedEntry[], complete: boolean}} Reverted
  * @typedef {{number: number, at: string, source: Source, fork: Cursor, fork_work: string, old: Branch, new: Branch,
  *   transactions?: RevertedTransaction[]}} Reorg
  * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
@@ -54,7 +56,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string, decided?: Vote[]}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
- *   organisation?: string, writer?: Writer, stranded_amount?: number, dropped?: string}} Account
+ *   organisation?: string, writer?: Writer, pending_debit?: number, stranded_amount?: number, dropped?: string}} Account
  * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer
  * @typedef {{name: string, administrator?: string}} Organisation a removed one has no administrator
  * @typedef {{voter: string, organisation: string, administrator?: string}} Proposal

@@ -212,26 +212,13 @@ function txTable(list, height, me) {
 }
 
 /**
- * Returns where a transaction was before a reorg, or null.
+ * Returns a transaction that a reorg has taken off the best chain, with its last place there, or null.
  * @param {string} id @param {AbortSignal} signal
  */
 async function revertedFrom(id, signal) {
-  for (const { number } of await get("/v1/reorgs?limit=5", signal)) {
-    /** @type {import("./api.js").Reorg} */
-    const r = await get("/v1/reorgs/" + number, signal);
-    const found = (r.transactions || []).find((t) => t.id === id);
-    if (found) return { ...found.was, at: r.at };
-  }
-  return null;
-}
-
-/**
- * Returns the transaction at a place in a block, which may be on a side branch.
- * @param {import("./api.js").Location} at @param {AbortSignal} signal @returns {Promise<Transaction | undefined>}
- */
-async function transactionAt({ block, index }, signal) {
-  const found = await get("/v1/blocks/" + block, signal).catch(() => null); // The view is useful without it.
-  return found?.transactions[index];
+  /** @type {import("./api.js").Reverted} */
+  const { transactions: [found] } = await get("/v1/reverted?limit=1&id=" + id, signal);
+  return found ? { ...found.was, at: found.reverted_at, transaction: found.transaction } : null;
 }
 
 /** @type {import("./main.js").View} */
@@ -265,8 +252,7 @@ export async function showTransaction(app, main, args, signal) {
     if (st.state !== seen) was = at ? null : await revertedFrom(id, signal);
     seen = st.state;
     const [header] = at ? await get(`/v1/headers?from=${at.height}&limit=1`, signal) : [];
-    tx = contentOf(st) ?? tx;
-    if (!tx && was) tx = await transactionAt(was, signal);
+    tx = contentOf(st) ?? tx ?? was?.transaction;
     if (tx) {
       const sender = (await sendersOf([tx]))[tx.from];
       update(from, senderLink(tx.from, sender?.organisation, me), stolenTag(sender, at?.height));

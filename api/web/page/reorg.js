@@ -77,5 +77,13 @@ export function transactionSummary(list, { length, blocks = [] }) {
 export function transactionMove(m) {
   const was = `was in block ${count(m.was.height)} (${short(m.was.block)})`;
   if (m.state === "included" && m.now) return `${was}, is now in block ${count(m.now.height)} (${short(m.now.block)})`;
-  return `${was}, is now ${(STATES_NOW.find(([s]) => s === m.state) || ["", m.state])[1]}`;
+  return `${was}, is now ${stateNow(m.state)}`;
+}
+
+/**
+ * Returns the words for the state of a reverted transaction.
+ * @param {string} state
+ */
+export function stateNow(state) {
+  return STATES_NOW.find(([s]) => s === state)?.[1] ?? state;
 }
