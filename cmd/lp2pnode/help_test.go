@@ -48,7 +48,10 @@ func TestFirstHelpFitsAScreen(t *testing.T) {
 	if lines := strings.Count(help, "\n"); lines > 40 || !strings.Contains(help, "lp2pnode help all") {
 		t.Errorf("want at most 40 lines and the way to the rest, got %d:\n%s", lines, help)
 	}
-	for _, want := range []string{"libp2p", "mDNS", "mining", "multiaddr", "\n  lab ", "\nRun a network:\n", "\nKeep records:\n", "\nShare a ledger:\n"} {
+	for _, want := range []string{
+		"libp2p", "mDNS", "mining", "multiaddr", "\n  lab ", "\nRun a network:\n", "\nKeep records:\n", "\nShare a ledger:\n",
+		"\n  send ", "\n  account ", "\n  key ", "  --dev  ",
+	} {
 		if !strings.Contains(help, want) {
 			t.Errorf("the first help lacks %q", want)
 		}

@@ -22,15 +22,16 @@ var (
 		names   []string
 	}{
 		{"Run a network:", []string{"join", "status", "peers", "blocks", "miner", "open", "doctor", "lab"}},
+		{"Pay with coins:", []string{"send", "account", "key"}},
 		{"Keep records:", []string{"record", "verify", "find"}},
 		{"Share a ledger:", []string{"found", "invite", "backup"}},
 	}
 	everydayFlags = []struct{ name, summary string }{
 		{"bootstrap", "Join through the node at this multiaddr or host name."},
-		{"name", "Give the node a name, which its peers see."},
 		{"mine", "Produce blocks. Pass --mine=false to only follow the chain."},
 		{"data-dir", "Use the node key and chain in this directory."},
 		{"ephemeral", "Keep everything in memory, and listen on free ports."},
+		{"dev", "Run a development chain with funded keys."},
 	}
 )
 
@@ -49,16 +50,17 @@ func (h *helper) width() int { return min(h.out.width(), maxHelpWidth) }
 
 // show prints the help of a command. That of the root is short.
 func (h *helper) show(cmd *cobra.Command, _ []string) {
-	parts := []string{manual.Wrap(cmp.Or(cmd.Long, cmd.Short), h.width()), usageLines(cmd)}
+	description := manual.Wrap(cmp.Or(cmd.Long, cmd.Short), h.width())
+	if cmd == h.root { // Its examples show both forms of use, and the screen has no room to repeat them.
+		h.print(append([]string{description, "Usage:\n" + cmd.Example}, h.everyday()...))
+		return
+	}
+	parts := []string{description, usageLines(cmd)}
 	if len(cmd.Aliases) > 0 {
 		parts = append(parts, "Aliases:\n  "+cmd.NameAndAliases())
 	}
 	if cmd.Example != "" {
 		parts = append(parts, "Examples:\n"+cmd.Example)
-	}
-	if cmd == h.root {
-		h.print(append(parts, h.everyday()...))
-		return
 	}
 	parts = append(parts, h.commandList("Commands:", cmd.Commands()))
 	parts = append(parts, h.listedFlags(cmd)...)

@@ -136,7 +136,7 @@ func newRoot(c *cli) *cobra.Command {
 		Short: "Run a node of a shared, tamper-evident ledger.",
 		Long: `lp2pnode is a libp2p blockchain node that keeps a tamper-evident ledger of files and logs.
 Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, and starts mining.`,
-		Example: "  lp2pnode --name anna\n  lp2pnode --bootstrap /ip4/192.0.2.7/tcp/9470\n  lp2pnode record report.pdf --receipt report.json",
+		Example: "  lp2pnode --name anna --bootstrap /ip4/192.0.2.7/tcp/9470\n  lp2pnode record report.pdf --receipt report.json",
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
