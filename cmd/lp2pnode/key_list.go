@@ -3,16 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
-
-// balancesTimeout is how long key list waits for the balances. It is short, because the list is useful without a node.
-// A test raises it.
-var balancesTimeout = 2 * time.Second
 
 // fullKeyListWidth is the narrowest terminal on which key list shows the encryption beside the balances. On a narrower one,
 // the addresses would have to be abbreviated, and people copy them from this list.
@@ -20,23 +15,38 @@ const fullKeyListWidth = 100
 
 func newKeyList(k *keyring) *cobra.Command {
 	return k.withDataDir(k.withAPI(k.withWide(onlyReads(&cobra.Command{
-		Use:     "list",
-		Short:   "List your keys, with their balances if a node answers.",
+		Use:   "list",
+		Short: "List your keys, with their balances if a node answers.",
+		Long: `List your keys, with their balances if a node answers.
+
+If the node key has coins, such as the rewards of mining, a note below the list shows them. With --json,
+the list has only your signing keys, and that note goes to standard error. A warning says why any
+balance is missing, unless no node is running and you have not passed --api.`,
 		Example: "  lp2pnode key list",
 	}))), func(ctx context.Context, _ []string) error {
 		entries, wrong := k.list()
 		if len(entries)+len(wrong) == 0 {
 			fmt.Fprintln(k.err, k.noKey(""))
 		}
+		coins, missing := k.askBalances(ctx, entries)
 		listed := make([]listedKey, len(entries))
-		balances := k.balances(ctx, entries)
 		for i, e := range entries {
 			listed[i].Entry = e
-			if balances != nil {
-				listed[i].Balance = &balances[i]
+			if balance, isKnown := coins.balances[e.Address]; isKnown {
+				listed[i].Balance = &balance
 			}
 		}
-		if err := k.show(printKeys)(listed, nil); err != nil || len(wrong) == 0 {
+		err := k.show(func(out *printer, listed []listedKey) {
+			printKeys(out, listed)
+			k.printNodeKey(out, coins, len(listed) > 0)
+		})(listed, nil)
+		if balance := coins.balances[coins.nodeKey]; k.json && balance > 0 {
+			fmt.Fprintf(k.err, "The node key %s has %s.\n", coins.nodeKey, count(balance, "coin"))
+		}
+		if missing != nil {
+			fmt.Fprintln(k.err, "warning:", oneLine(missing))
+		}
+		if err != nil || len(wrong) == 0 {
 			return err
 		}
 		return problems(wrong)
@@ -49,30 +59,21 @@ type listedKey struct {
 	Balance *uint64 `json:"balance,omitempty"`
 }
 
-// balances returns the balance of each key, or nil unless a node of a chain with coins reports all of them in time.
-func (k *keyring) balances(ctx context.Context, entries []keys.Entry) (balances []uint64) {
-	if len(entries) == 0 {
-		return nil
+// printNodeKey shows the coins of the node key, unless it has none or is among the listed keys.
+func (k *keyring) printNodeKey(out *printer, coins keyBalances, followsList bool) {
+	balance := coins.balances[coins.nodeKey]
+	if balance == 0 {
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, balancesTimeout)
-	defer cancel()
-	api, err := k.options.clientOfAnyHistory(ctx)
-	if err != nil {
-		return nil
+	if followsList {
+		out.printf("\n")
 	}
-	warn := api.OnWarning(nil) // The state of the node matters only if the list has balances.
-	if params, err := api.Genesis(ctx); err != nil || !hasCoins(*params) {
-		return nil
+	out.printf("The node key %s has %s.\n", coins.nodeKey, count(balance, "coin"))
+	if coins.nodeDir == "" {
+		out.printf("That key is on another machine or in memory.\n")
+		return
 	}
-	api.OnWarning(warn)
-	for _, e := range entries {
-		account, err := api.Account(ctx, e.Address)
-		if err != nil {
-			return nil
-		}
-		balances = append(balances, account.Balance)
-	}
-	return balances
+	out.printf("To spend them, run:\n\n    %s\n", printable(k.spendCommand(coins.nodeDir)))
 }
 
 func printKeys(out *printer, entries []listedKey) {
@@ -80,17 +81,19 @@ func printKeys(out *printer, entries []listedKey) {
 		return
 	}
 	out.headings("NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY", "BALANCE").abridgeIfNeeded()
+	hasBalances := false
 	for _, e := range entries {
-		var balance uint64
+		var balance any = "unknown"
 		if e.Balance != nil {
 			balance = *e.Balance
+			hasBalances = true
 		}
 		out.row(e.Name, e.Address, encryption(e.Entry), whole(dataDirOf(e.Entry)), balance)
 	}
 	if dataDirOf(entries[0].Entry) == dataDirOf(entries[len(entries)-1].Entry) {
 		out.dropColumns("DATA DIRECTORY")
 	}
-	if entries[0].Balance == nil {
+	if !hasBalances {
 		out.dropColumns("BALANCE")
 	} else if out.isAbridged() && out.width() < fullKeyListWidth {
 		out.dropColumns("ENCRYPTED")
