@@ -28,6 +28,9 @@ above them. The sender pays the fee. Up to 1,000 rewards between two transaction
 payouts of unbonded stake are not listed. A payment to the account itself has the direction self, and
 costs only its fee. Unless you pass --limit, the list also ends after the rewards of 1,000 blocks.
 
+A transaction that one of the node's last ten reorgs has lost is marked as reverted, and does not count
+towards the balance. With --json, such transactions are in a list of their own, named reverted.
+
 On a chain with organisations, the command also shows which organisation the key writes for.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice --history",
 	})
@@ -123,5 +126,9 @@ func printAccount(out *printer, a *client.Account) {
 func printNonces(out *printer, a *client.Account) {
 	out.row("nonce", a.Nonce)
 	out.row("next nonce", a.NextNonce)
-	out.row("pending", count(a.Pending, "transaction"))
+	pending := count(a.Pending, "transaction")
+	if a.PendingDebit > 0 {
+		pending += ", which will take " + count(a.PendingDebit, "coin")
+	}
+	out.row("pending", pending)
 }

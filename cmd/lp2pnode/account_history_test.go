@@ -1,6 +1,8 @@
 package main
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -18,7 +20,7 @@ func TestAccountListsPaymentsForBothSides(t *testing.T) {
 	buyer := keys.Generate()
 	d := newDesk(t, func(cfg *node.Config) { cfg.Params.Allocations = map[chain.Address]uint64{buyer.Address(): 1000} })
 	addKey(t, strings.TrimPrefix(d.env[1], "LP2P_DATA_DIR="), "buyer", buyer)
-	d.want("account --history", exitSuccess, "knows of no payment from or to this account.\n")
+	d.want("account --history", exitSuccess, "has found no payment from or to this account.\n")
 	d.want("send default 71 --key buyer --fee 2", exitSuccess, "")
 	first := d.last
 	d.mine(3)
@@ -61,7 +63,7 @@ func TestHistoryShowsTextsAndPaymentsToOneself(t *testing.T) {
 }
 
 func TestLongTextDoesNotDisplaceAFeeFromTheHistory(t *testing.T) {
-	h := accountHistory{Account: &client.Account{Address: someAddress}, Entries: []payments.Entry{
+	h := accountHistory{Account: &client.Account{Address: someAddress}, limit: 1, Entries: []payments.Entry{
 		{Kind: client.HistorySent, Counterparty: someAddress, Amount: 3, Fee: 5, Data: "for the tea, and for much more"},
 	}}
 	got := printedAt(80, func(out *printer) { printAccountHistory(out, h) })
@@ -78,7 +80,8 @@ func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
 
 func checkHistoryFitsAScreen(t *testing.T, text string) {
 	h := accountHistory{Account: &client.Account{Address: someAddress}, HasMore: true, Unsearched: 7, limit: defaultHistoryRows}
-	for range defaultHistoryRows {
+	h.Reverted = []payments.Entry{{Kind: client.HistorySent, Counterparty: someAddress, IsReverted: true}}
+	for range defaultHistoryRows - 1 {
 		h.Entries = append(h.Entries, payments.Entry{
 			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true, Data: text,
 		})
@@ -89,10 +92,57 @@ func checkHistoryFitsAScreen(t *testing.T, text string) {
 			t.Errorf("the line %q is too wide", line)
 		}
 	}
-	if strings.Count(got, "\n") > 23 || strings.Count(got, "stranded") != defaultHistoryRows || !strings.Contains(got, "may be missing") {
+	if strings.Count(got, "\n") > 23 || strings.Count(got, "stranded") != defaultHistoryRows-1 || !strings.Contains(got, "A reorg") || !strings.Contains(got, "may be missing") {
 		t.Errorf("want one screen with all rows and a note on the mempool, got\n%s", got)
 	}
 	if !strings.HasSuffix(got, "--limit 28.\n") {
 		t.Errorf("want the last line to name the flag, got\n%s", got)
 	}
+}
+
+func TestHistoryShowsAPaymentThatAReorgHasLost(t *testing.T) {
+	p := newPayer(t)
+	shop := keys.Generate().Address()
+	fork := p.node.Ledger().Tip()
+	lost := p.node.Rules().Sign(chain.Transaction{To: shop, Amount: 37}, richSeed)
+	p.add(fork, p.rich(), lost)
+	p.add(p.add(fork, p.rich(), p.node.Rules().Sign(chain.Transaction{To: p.address, Amount: 11}, richSeed)), p.rich())
+
+	history := "account " + string(shop) + " --history"
+	for _, d := range []*desk{{t: t, env: p.env}, {t: t, env: p.envOfLastRelease()}} {
+		d.want(history, exitSuccess, "balance +0\n.* received +"+string(p.rich())+" +37 +0 +reverted +"+lost.ID().String()+"\n\nA reorg has undone")
+		d.want(history+" --json", exitSuccess, `"history": \[\],.*"reverted": \[.*"amount": 37,.*"reverted": true`)
+		d.want("account "+string(p.rich())+" --history", exitSuccess, " sent +\\S+ +11 +0 +2 .* sent +\\S+ +37 +0 +reverted ")
+		d.want("tx "+lost.ID().Short(), exitSuccess, "state +replaced.*It had paid 37 coins")
+	}
+
+	for range 10 {
+		fork := p.node.Ledger().Tip()
+		p.add(fork, p.address)
+		p.add(p.add(fork, p.rich()), p.rich())
+	}
+	for _, d := range []*desk{{t: t, env: p.env}, {t: t, env: p.envOfLastRelease()}} {
+		d.want(history, exitSuccess, "has found no payment.*A reorg may have reverted one, because .* only the last 10 reorgs")
+		d.want(history+" --json", exitSuccess, `"unsearched_reverted": true`)
+	}
+}
+
+// envOfLastRelease returns the environment for a node that can search neither its reorgs nor its mempool.
+func (p *payer) envOfLastRelease() []string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/reverted" || strings.HasSuffix(r.URL.Path, "/pending") {
+			r.URL.Path = "/v1/unknown"
+		}
+		p.handler.Load().ServeHTTP(w, r)
+	}))
+	p.t.Cleanup(server.Close)
+	return []string{"LP2P_API=" + server.URL, p.env[1]}
+}
+
+func TestRefusalAndAccountShowTheCoinsOfPendingPayments(t *testing.T) {
+	p := newPayer(t)
+	d := &desk{t: t, env: p.env}
+	d.want("send "+string(p.rich())+" 40 --fee 2", exitSuccess, "")
+	d.want("send "+string(p.rich())+" 8 --fee 1", exitFailure, `too low: want amount 8 \+ fee 1 \+ 42 pending, got 50`)
+	d.want("account", exitSuccess, "balance +50\n.*pending +1 transaction, which will take 42 coins\n")
 }

@@ -124,7 +124,7 @@ func newTxReport(ctx context.Context, node *client.Client, status *client.TxStat
 	if !status.Transaction.IsZero() {
 		return txReport{TxStatus: status}
 	}
-	lost, _ := payments.FindLost(ctx, node, func(id chain.Hash) bool { return id == status.ID }) // The status is true without it.
+	lost, _ := payments.FindLost(ctx, node, status.ID.String()) // The status is true without it.
 	if len(lost) == 0 {
 		return txReport{TxStatus: status}
 	}
@@ -137,8 +137,7 @@ func newTxReport(ctx context.Context, node *client.Client, status *client.TxStat
 // lostTransactionID expands an abbreviation among the transactions that the latest reorgs have lost, which the node's own
 // search leaves out. If there is none, it returns noMatch with the limits of this search.
 func (c *cli) lostTransactionID(ctx context.Context, node *client.Client, text string, noMatch error) (chain.Hash, error) {
-	pattern, _ := abbrev.Parse(abbrev.Transaction, text) // The node has searched for it already.
-	lost, err := payments.FindLost(ctx, node, func(id chain.Hash) bool { return pattern.Matches(id.String()) })
+	lost, err := payments.FindLost(ctx, node, input.Token(text))
 	if len(lost) == 0 {
 		return chain.Hash{}, cmp.Or(err, fmt.Errorf("%w; %s", noMatch, payments.SearchLimits()))
 	}

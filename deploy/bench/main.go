@@ -235,6 +235,7 @@ func lookups() suite {
 // timed returns the benchmarks that need an idle machine.
 func timed() []suite {
 	const catchUp, tip, start = "BenchmarkCatchUp/", "BenchmarkTip/", "BenchmarkStart/"
+	const reorgs = "BenchmarkCommandsAfterReorgs/"
 	return []suite{
 		{"./miner", "BenchmarkThreads|BenchmarkStop|BenchmarkMaxHashrate|BenchmarkScan/kernel", "1s", []row{
 			{what: "mining: kernel against C with intrinsics, MH/s", run: "BenchmarkScan/kernel", result: "MH/s", reference: "C-MH/s", ratio: "of-C", min: 0.90, needs: "SHA-NI and gcc"},
@@ -246,6 +247,11 @@ func timed() []suite {
 		{"./chain", "BenchmarkBlock/sig|AllProcessors", "2s", []row{
 			{what: "signatures of cached senders, per second and processor, against the standard library", run: "BenchmarkBlock/signatures", result: "warm-per-s", reference: "standard-per-s", ratio: "warm-of-standard", min: 4},
 			{what: "signatures of new senders, per second on all processors, against the standard library on one", run: "BenchmarkSignaturesOnAllProcessors", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
+		}},
+		{"./cmd/lp2pnode", "BenchmarkCommandsAfterReorgs", "200x", []row{
+			{what: "the node's time for tx of an unknown ID after ten reorgs of 1,000 payments, against none, ms", run: reorgs + "tx-unknown", result: "reorged-ms", reference: "calm-ms", ratio: "of-calm", max: 3},
+			{what: "the same for a lost payment, against an included one, ms", run: reorgs + "tx-known", result: "reorged-ms", reference: "calm-ms", ratio: "of-calm", max: 3},
+			{what: "the same for the payer's history, ms", run: reorgs + "history", result: "reorged-ms", reference: "calm-ms", ratio: "of-calm", max: 3},
 		}},
 		{"./chain/store", "BenchmarkVerify", "1s", []row{
 			{what: "chain verify on all processors, against one, ms", run: "BenchmarkVerify", result: "all-ms", reference: "one-ms", ratio: "speed-up", min: 1.5, needs: "several processors"},

@@ -1,5 +1,5 @@
-// Package payments lists what an account has sent, received and mined, from the mempool and the history of a node. It
-// also finds the payments that reorgs have lost.
+// Package payments lists what an account has sent, received and mined, from the mempool, the best chain and the reorgs
+// of a node. It also finds a lost payment by its ID, and fetches the balances of many accounts.
 package payments
 
 import (
@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	historyPage = 100  // the most entries that a node returns at once
-	poolPage    = 1000 // the most pending transactions that a node lists
+	historyPage  = 100    // the most entries that a node returns at once
+	poolPage     = 1000   // the most pending transactions that a node lists
+	revertedPage = 10_000 // the most reverted transactions that a node lists
 
 	// maxRewardBlocks is the most blocks whose rewards share an entry. It bounds the requests for a miner with a long history.
 	maxRewardBlocks = 1000
@@ -24,6 +25,8 @@ const kindSelf client.HistoryKind = "self"
 
 // Node is the part of a client.Client that List needs.
 type Node interface {
+	ReorgNode
+	AccountPending(ctx context.Context, a chain.Address, limit int) (*client.AccountPending, error)
 	Pool(ctx context.Context, limit, size int) (*client.Pool, error)
 	History(ctx context.Context, a chain.Address, before string, limit int) (*client.History, error)
 	Status(ctx context.Context) (*client.Status, error)
@@ -45,6 +48,7 @@ type Entry struct {
 	IsPending     bool               `json:"pending,omitempty"`
 	IsStranded    bool               `json:"stranded,omitempty"` // it is pending behind a missing nonce
 	IsFinal       bool               `json:"final,omitempty"`
+	IsReverted    bool               `json:"reverted,omitempty"` // it is lost, and its height and time are those of the reverted block
 }
 
 // History has the latest entries of an account.
@@ -52,8 +56,29 @@ type History struct {
 	Entries []Entry `json:"history"` // the pending ones first, and the latest first among both
 	HasMore bool    `json:"more"`
 
+	// Reverted has the transactions that reorgs have lost during the period of Entries, the latest first. They are kept
+	// apart, so that no script takes them for paid.
+	Reverted []Entry `json:"reverted,omitempty"`
+
 	// Unsearched counts the transactions in the mempool that the node has not listed. Some may be the account's.
 	Unsearched int `json:"unsearched_pending,omitempty"`
+
+	// MayLackReverted says that the node has reverted more than the search covers. See SearchLimits.
+	MayLackReverted bool `json:"unsearched_reverted,omitempty"`
+}
+
+// Merged returns the entries with the reverted ones between them. At the same height, a reverted one is the older.
+func (h History) Merged() []Entry {
+	var merged []Entry
+	reverted := h.Reverted
+	for _, e := range h.Entries {
+		for !e.IsPending && len(reverted) > 0 && reverted[0].Height > e.Height {
+			merged = append(merged, reverted[0])
+			reverted = reverted[1:]
+		}
+		merged = append(merged, e)
+	}
+	return append(merged, reverted...)
 }
 
 // Limits say where a list of entries ends.
@@ -62,14 +87,20 @@ type Limits struct {
 	Rewards int // the most blocks whose rewards are listed, in all entries together; 0 is no limit
 }
 
-// List returns the latest entries of an account, up to the first limit that it reaches.
+// List returns the latest entries of an account, up to the first limit that it reaches. It asks each source for one entry
+// more than the limit, which shows whether there are more.
 func List(ctx context.Context, node Node, account chain.Address, limits Limits) (History, error) {
 	// The mempool comes first, so that a transaction that is mined meanwhile appears in both answers instead of neither.
-	pool, err := node.Pool(ctx, poolPage, 0)
+	pending, err := pendingOf(ctx, node, account, min(limits.Entries, poolPage-1)+1)
 	if err != nil {
 		return History{}, err
 	}
-	included, hasOlder, err := listIncluded(ctx, node, account, limits)
+	included, unlisted, err := listIncluded(ctx, node, account, limits)
+	if err != nil {
+		return History{}, err
+	}
+	query := client.RevertedQuery{Account: account, Above: unlisted, Limit: min(limits.Entries, revertedPage-1) + 1}
+	reverted, err := searchReverted(ctx, node, query)
 	if err != nil {
 		return History{}, err
 	}
@@ -77,60 +108,88 @@ func List(ctx context.Context, node Node, account chain.Address, limits Limits) 
 	if err != nil {
 		return History{}, err
 	}
-	isIncluded := map[chain.Hash]bool{}
+
+	isListed := map[chain.Hash]bool{}
 	for i, e := range included {
-		isIncluded[e.ID] = true
+		isListed[e.ID] = true
 		included[i].Confirmations = status.Height - min(status.Height, e.Height) + 1
 		included[i].IsFinal = status.Final != nil && e.Height <= status.Final.Height
 	}
-	entries := slices.DeleteFunc(listPending(pool, account), func(e Entry) bool { return isIncluded[e.ID] })
+	entries := []Entry{}
+	for _, p := range pending.Transactions {
+		if !isListed[p.ID] {
+			isListed[p.ID] = true
+			entries = append(entries, pendingEntry(p, account))
+		}
+	}
+	var lost []Entry
+	for _, r := range reverted.Transactions {
+		switch {
+		case isListed[r.ID]:
+		case r.State == client.StatePending: // The list of the mempool has ended before it, or is older than its reorg.
+			entries = append(entries, pendingEntry(client.PoolEntry{ID: r.ID, Transaction: r.Transaction, Seen: r.RevertedAt}, account))
+		default:
+			lost = append(lost, lostEntry(r, account))
+		}
+	}
+	slices.SortStableFunc(lost, func(a, b Entry) int { return cmp.Compare(b.Height, a.Height) })
 	entries = append(entries, included...)
+	unsearched := pending.Unsearched
+	if len(pending.Transactions) <= limits.Entries { // It is not the limit that has ended that list.
+		unsearched += pending.Count - len(pending.Transactions)
+	}
 	return History{
-		Entries:    entries[:min(len(entries), limits.Entries)],
-		HasMore:    hasOlder || len(entries) > limits.Entries,
-		Unsearched: max(0, pool.Count-len(pool.Transactions)),
+		Entries:         entries[:min(len(entries), limits.Entries)],
+		Reverted:        lost[:min(len(lost), limits.Entries)],
+		HasMore:         unlisted > 0 || max(len(entries), len(lost)) > limits.Entries,
+		Unsearched:      unsearched,
+		MayLackReverted: !reverted.Complete && len(reverted.Transactions) < query.Limit,
 	}, nil
 }
 
-// listPending returns the account's transactions in the mempool, the latest first.
-func listPending(pool *client.Pool, account chain.Address) []Entry {
-	entries := []Entry{}
-	for _, p := range slices.Backward(pool.Transactions) { // Those of one millisecond then descend by nonce.
-		if tx := p.Transaction; tx.From == account || tx.To == account {
-			e := entryOf(p.ID, tx, account)
-			e.Timestamp = uint64(p.Seen.UnixMilli())
-			e.IsPending = true
-			e.IsStranded = p.Waiting
-			entries = append(entries, e)
-		}
-	}
-	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(b.Timestamp, a.Timestamp) })
-	return entries
+func pendingEntry(p client.PoolEntry, account chain.Address) Entry {
+	e := entryOf(p.ID, p.Transaction, account)
+	e.Timestamp = uint64(p.Seen.UnixMilli())
+	e.IsPending = true
+	e.IsStranded = p.Waiting
+	return e
 }
 
-// listIncluded returns the account's entries on the best chain, the latest first, and whether there are more than
-// the limits allow. It may return the beginning of one entry too many.
-func listIncluded(ctx context.Context, node Node, account chain.Address, limits Limits) (entries []Entry, hasOlder bool, err error) {
+func lostEntry(r client.RevertedEntry, account chain.Address) Entry {
+	e := entryOf(r.ID, r.Transaction, account)
+	e.Height = r.Was.Height
+	e.Timestamp = r.Timestamp
+	e.IsReverted = true
+	return e
+}
+
+// listIncluded returns the account's entries on the best chain, the latest first. unlisted is the height of the first
+// transaction or reward beyond the limits, or 0 if there is none. The list may end with the beginning of one entry too many.
+func listIncluded(ctx context.Context, node Node, account chain.Address, limits Limits) (entries []Entry, unlisted uint64, err error) {
+	fetched := 0
 	rewards := 0
 	for before := ""; ; {
-		page, err := node.History(ctx, account, before, historyPage)
+		// Rewards share an entry, so a page grows by as many as have not made an entry of their own so far.
+		missing := min(limits.Entries-len(entries), historyPage) + 1
+		page, err := node.History(ctx, account, before, min(missing+fetched-len(entries), historyPage))
 		if err != nil {
-			return nil, false, err
+			return nil, 0, err
 		}
+		fetched += len(page.Entries)
 		for _, found := range page.Entries {
 			if found.Transaction.IsZero() {
 				rewards++
 			}
 			if limits.Rewards > 0 && rewards > limits.Rewards {
-				return entries, true, nil
+				return entries, found.Height, nil
 			}
 			entries = add(entries, found, account)
 			if len(entries) > limits.Entries {
-				return entries, true, nil
+				return entries, found.Height, nil
 			}
 		}
 		if page.Next == "" {
-			return entries, false, nil
+			return entries, 0, nil
 		}
 		before = page.Next
 	}

@@ -1,9 +1,11 @@
 package payments
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"testing"
@@ -20,7 +22,38 @@ type answers struct {
 	status  client.Status
 	failing string // the method that fails
 	pages   int    // of the history that were asked for
+	sent    int    // entries of the history
+
+	// A nil answer is that of a node of the last release, which lacks the route.
+	ofAccount *client.AccountPending
+	reverted  *client.Reverted
+	query     client.RevertedQuery // the last one
 }
+
+var errNoRoute = &client.Problem{Status: http.StatusNotFound}
+
+func (a *answers) AccountPending(context.Context, chain.Address, int) (*client.AccountPending, error) {
+	if a.ofAccount == nil {
+		return nil, cmp.Or[error](a.result("AccountPending"), errNoRoute)
+	}
+	return a.ofAccount, nil
+}
+
+func (a *answers) Reverted(_ context.Context, q client.RevertedQuery) (*client.Reverted, error) {
+	a.query = q
+	if a.reverted == nil {
+		return nil, cmp.Or[error](a.result("Reverted"), errNoRoute)
+	}
+	return a.reverted, nil
+}
+
+func (a *answers) Reorgs(context.Context, int) ([]client.Reorg, error) {
+	return nil, a.result("Reorgs")
+}
+
+func (a *answers) Reorg(context.Context, uint64) (*client.Reorg, error) { return nil, errAway }
+
+func (a *answers) Block(context.Context, string) (*chain.Block, error) { return nil, errAway }
 
 var errAway = errors.New("the node is away")
 
@@ -43,6 +76,7 @@ func (a *answers) History(_ context.Context, _ chain.Address, before string, lim
 	a.pages++
 	from, _ := strconv.Atoi(before) // The first page has none.
 	page := &client.History{Entries: a.history[from:min(from+limit, len(a.history))]}
+	a.sent += len(page.Entries)
 	if len(page.Entries) == limit {
 		page.Next = strconv.Itoa(from + limit)
 	}
@@ -125,8 +159,8 @@ func TestRewardsDoNotDisplacePayments(t *testing.T) {
 	a.included(49_750, "anna", "ben", 1)
 	a.mined(49_749, 1)
 	a.require(t, 3, true, "mined  12500+0, 250 blocks, 1 deep", "sent ben 1+1, 0 blocks, 251 deep", "mined  50000+0, 1000 blocks, 252 deep")
-	if a.pages != 13 {
-		t.Errorf("want only the 13 pages with those entries, got %d", a.pages)
+	if a.sent > 1251+historyPage || a.pages > 18 {
+		t.Errorf("want only the pages with those 1251 entries, of which the first five are short, got %d entries on %d", a.sent, a.pages)
 	}
 }
 
@@ -136,8 +170,8 @@ func TestLimitOfRewardsCountsThoseOfAllEntries(t *testing.T) {
 	a.included(49_750, "anna", "ben", 1)
 	a.mined(49_749, 1)
 	a.requireWithin(t, Limits{Entries: 14, Rewards: 1000}, true, "mined  12500+0, 250 blocks, 1 deep", "sent ben 1+1, 0 blocks, 251 deep", "mined  37500+0, 750 blocks, 252 deep")
-	if a.pages != 11 {
-		t.Errorf("want only the 11 pages with those entries, got %d", a.pages)
+	if a.sent > 1001+historyPage || a.pages > 13 {
+		t.Errorf("want only the pages with those 1001 entries, of which the first three are short, got %d entries on %d", a.sent, a.pages)
 	}
 }
 
@@ -162,9 +196,70 @@ func TestUnlistedPartOfTheMempoolIsCounted(t *testing.T) {
 }
 
 func TestFailedRequestGivesNoPartialList(t *testing.T) {
-	for _, method := range []string{"Pool", "History", "Status"} {
+	for _, method := range []string{"AccountPending", "Pool", "History", "Reverted", "Reorgs", "Status"} {
 		if _, err := List(t.Context(), &answers{failing: method}, "anna", Limits{Entries: 1}); !errors.Is(err, errAway) {
 			t.Errorf("%s: got %v", method, err)
+		}
+	}
+}
+
+func (a *answers) revertedAt(height uint64, state client.TxState, amount byte) {
+	id, tx := pay("ben", "anna", amount)
+	a.reverted.Transactions = append(a.reverted.Transactions, client.RevertedEntry{ID: id, State: state, Was: client.Location{Height: height}, Transaction: tx})
+}
+
+func TestLostPaymentsStandApartAndAreMergedByHeight(t *testing.T) {
+	a := &answers{status: client.Status{Height: 9}, reverted: &client.Reverted{Complete: true}}
+	a.pending(1, "ben", "anna", 1)
+	a.included(8, "ben", "anna", 2)
+	a.included(5, "ben", "anna", 3)
+	a.revertedAt(9, client.StatePending, 1)
+	a.revertedAt(5, client.StateReplaced, 4)
+	a.revertedAt(9, client.StateUnknown, 5)
+	a.revertedAt(9, client.StatePending, 6) // Its reorg has come after the list of the mempool.
+	a.revertedAt(7, client.StateExpired, 7)
+	h, err := List(t.Context(), a, "anna", Limits{Entries: 14})
+	var got []string
+	for _, e := range h.Merged() {
+		got = append(got, fmt.Sprintf("%d %t %t", e.Amount, e.IsPending, e.IsReverted))
+	}
+	want := []string{"1 true false", "6 true false", "5 false true", "2 false false", "7 false true", "3 false false", "4 false true"}
+	if err != nil || !slices.Equal(got, want) || len(h.Entries) != 4 || h.HasMore || h.MayLackReverted {
+		t.Errorf("want %q, got %q in %+v, %v", want, got, h, err)
+	}
+}
+
+func TestListSaysWhetherALimitOrTheSearchHasLeftOutLostPayments(t *testing.T) {
+	a := &answers{reverted: &client.Reverted{}}
+	a.revertedAt(5, client.StateReplaced, 1)
+	a.revertedAt(5, client.StateReplaced, 2)
+	for limit, isCut := range map[int]bool{1: true, 2: false} {
+		h, err := List(t.Context(), a, "anna", Limits{Entries: limit})
+		if err != nil || len(h.Reverted) != limit || h.HasMore != isCut || h.MayLackReverted == isCut {
+			t.Errorf("limit %d: got %+v, %v", limit, h, err)
+		}
+	}
+}
+
+func TestPayersHistoryAsksForOneEntryMoreThanItShows(t *testing.T) {
+	a := &answers{}
+	for height := uint64(200); height > 0; height-- {
+		a.included(height, "anna", "ben", byte(height))
+	}
+	_, err := List(t.Context(), a, "anna", Limits{Entries: 14})
+	if want := (client.RevertedQuery{Account: "anna", Above: 186, Limit: 15}); err != nil || a.sent != 15 || a.query != want {
+		t.Errorf("want 15 entries and the query %+v, got %d and %+v, %v", want, a.sent, a.query, err)
+	}
+}
+
+func TestPendingPaymentsBeyondAFullPageAreCounted(t *testing.T) {
+	a := &answers{}
+	a.pending(1, "anna", "ben", 1)
+	a.pending(2, "anna", "ben", 2)
+	a.ofAccount = &client.AccountPending{Transactions: a.pool.Transactions, Count: 7, Unsearched: 10}
+	for limit, want := range map[int]int{1: 10, 2: 15} {
+		if h, err := List(t.Context(), a, "anna", Limits{Entries: limit}); err != nil || h.Unsearched != want {
+			t.Errorf("limit %d: want %d unsearched transactions, got %+v, %v", limit, want, h, err)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// revertedBlocks is a node with prepared reorgs, the latest first.
+// revertedBlocks is a node of the last release with prepared reorgs, the latest first.
 type revertedBlocks struct {
 	answers
 	reorgs  []client.Reorg
@@ -37,6 +37,7 @@ func (n *revertedBlocks) revert(reorg int, state client.TxState, txs ...*chain.T
 	height := uint64(len(n.blocks) + 1)
 	b := &chain.Block{Height: height, Hash: chain.Hash{byte(height)}, Transactions: txs}
 	n.blocks[b.Hash.String()] = b
+	n.reorgs[reorg].Old.Tip = b.Cursor()
 	for i, tx := range txs {
 		was := client.Location{Height: height, Index: uint64(i), Block: b.Hash}
 		n.reorgs[reorg].Transactions = append(n.reorgs[reorg].Transactions, client.RevertedTransaction{ID: tx.ID(), Was: was, State: state})
@@ -80,11 +81,11 @@ func TestOnlyLostPaymentsGetTheirContent(t *testing.T) {
 
 func TestLostTransactionIsFoundOnceWithItsLastBlock(t *testing.T) {
 	n, twice := newRevertedBlocks(t)
-	lost, err := FindLost(t.Context(), n, func(id chain.Hash) bool { return id == twice.ID() })
+	lost, err := FindLost(t.Context(), n, twice.ID().Short())
 	if err != nil || len(lost) != 1 || lost[0].Was.Height != 3 || lost[0].Amount != 37 {
 		t.Errorf("want the payment of block 3, got %+v, %v", lost, err)
 	}
-	if lost, err = FindLost(t.Context(), n, func(chain.Hash) bool { return true }); err != nil || len(lost) != 3 {
+	if lost, err = FindLost(t.Context(), n, ""); err != nil || len(lost) != 3 {
 		t.Errorf("want a record and two payments, got %+v, %v", lost, err)
 	}
 }
@@ -112,5 +113,20 @@ func TestHistoryHasTheTextOfAPaymentButNotOfARecord(t *testing.T) {
 		if got := entryOf(chain.Hash{}, tx, "anna").Data; got != want {
 			t.Errorf("to %q: want %q, got %q", to, want, got)
 		}
+	}
+}
+
+func TestHistoryFromANodeOfTheLastReleaseHasTheLostPayments(t *testing.T) {
+	n, _ := newRevertedBlocks(t)
+	h, err := List(t.Context(), n, chain.SystemAddress, Limits{Entries: 14})
+	if err != nil || len(h.Entries) != 1 || !h.Entries[0].IsPending || len(h.Reverted) != 2 || h.Reverted[0].Amount != 3 || h.Reverted[1].Amount != 37 {
+		t.Errorf("want one pending and two lost payments, got %+v, %v", h, err)
+	}
+	if h, err = List(t.Context(), n, "anna", Limits{Entries: 14}); err != nil || len(h.Merged()) != 0 || h.MayLackReverted {
+		t.Errorf("want nothing for another account, got %+v, %v", h, err)
+	}
+	n.reorgs[1].Old.Length = 201
+	if h, err = List(t.Context(), n, "anna", Limits{Entries: 14}); err != nil || !h.MayLackReverted {
+		t.Errorf("want a doubt about the unlisted blocks, got %+v, %v", h, err)
 	}
 }
