@@ -8,6 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestConnectionsAlongOnePathToOneProcessAreCheckedRarely(t *testing.T) {
@@ -41,7 +43,7 @@ func TestConnectionsAlongOnePathToOneProcessAreCheckedRarely(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			await(t, "two connections", func() bool { return len(h.Network().ConnsToPeer(id)) == 2 })
+			testenv.Await(t, "two connections", func() bool { return len(h.Network().ConnsToPeer(id)) == 2 })
 			began := time.Now()
 			c.exchange.setKnown([]peerInfo{{id: id}}, began)
 			// As if both were old, so that a busy machine has the whole time of a request to answer.

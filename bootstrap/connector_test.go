@@ -30,8 +30,8 @@ func TestTwoConnectorsConnect(t *testing.T) {
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	fa := start(t, a, Config{Entries: entries(t, entryWithID(t, b))})
 	fb := start(t, b, Config{Entries: entries(t, entryWithoutID(t, a))})
-	await(t, "a connection", connected(a, b))
-	await(t, "both nodes to remember a peer", func() bool { return fa.HasPeers() && fb.HasPeers() })
+	testenv.Await(t, "a connection", connected(a, b))
+	testenv.Await(t, "both nodes to remember a peer", func() bool { return fa.HasPeers() && fb.HasPeers() })
 	if !a.ConnManager().IsProtected(b.ID(), "") {
 		t.Error("want a configured peer protected from pruning")
 	}
@@ -60,13 +60,13 @@ func TestLostPeerIsDialledAgain(t *testing.T) {
 			port := testenv.FreePort()
 			a, b := newHost(t, newKey(t), "0"), newHost(t, key, port)
 			f := start(t, a, row.config(t, a, b))
-			await(t, "the first connection", func() bool { return connected(a, b)() && f.HasPeers() })
+			testenv.Await(t, "the first connection", func() bool { return connected(a, b)() && f.HasPeers() })
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
 			}
-			await(t, "the disconnection", func() bool { return !connected(a, b)() })
+			testenv.Await(t, "the disconnection", func() bool { return !connected(a, b)() })
 			again := newHost(t, key, port)
-			await(t, "the second connection", connected(a, again))
+			testenv.Await(t, "the second connection", connected(a, again))
 		})
 	}
 }
@@ -90,7 +90,7 @@ func TestEntryWithoutIDFindsPeerOnEveryTransport(t *testing.T) {
 		}
 		a := newHost(t, newKey(t), "0")
 		f := start(t, a, Config{Entries: entries(t, b.Network().ListenAddresses()[0].String())})
-		await(t, row.listen, connected(a, b))
+		testenv.Await(t, row.listen, connected(a, b))
 		f.stop()
 		if left := a.Peerstore().PeersWithAddrs(); len(left) > 2 {
 			t.Errorf("want no random peer ids in the peerstore, got %v", left)
@@ -104,20 +104,20 @@ func TestEntryWithoutIDFollowsNodeThatAnswers(t *testing.T) {
 	port := testenv.FreePort()
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), port)
 	f := start(t, a, Config{Entries: entries(t, entryWithoutID(t, b))})
-	await(t, "a connection", func() bool { return connected(a, b)() && f.Configured(b.ID()) })
+	testenv.Await(t, "a connection", func() bool { return connected(a, b)() && f.Configured(b.ID()) })
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
 	other := newHost(t, newKey(t), port)
-	await(t, "a connection to the other peer", connected(a, other))
-	await(t, "only the other peer to be configured", func() bool { return f.Configured(other.ID()) && !f.Configured(b.ID()) })
+	testenv.Await(t, "a connection to the other peer", connected(a, other))
+	testenv.Await(t, "only the other peer to be configured", func() bool { return f.Configured(other.ID()) && !f.Configured(b.ID()) })
 }
 
 func TestNamedPeerIsNotReplacedByAnother(t *testing.T) {
 	t.Parallel()
 	a, b, other := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	f := start(t, a, Config{Entries: entries(t, entryWithoutID(t, other)+"/p2p/"+b.ID().String())})
-	await(t, "a warning with the right entry", func() bool {
+	testenv.Await(t, "a warning with the right entry", func() bool {
 		return f.log.has("WARN", "another peer answers", b.ID().String(), entryWithID(t, other))
 	})
 	if connected(a, other)() {
@@ -131,15 +131,15 @@ func TestRememberedPeerIsFoundWithNewIdentity(t *testing.T) {
 	port := testenv.FreePort()
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), port)
 	f := start(t, a, Config{Entries: entries(t, entryWithID(t, b)), FS: disk, Path: "peers.json"})
-	await(t, "a connection", func() bool { return connected(a, b)() })
+	testenv.Await(t, "a connection", func() bool { return connected(a, b)() })
 	f.stop()
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the disconnection", func() bool { return !connected(a, b)() })
+	testenv.Await(t, "the disconnection", func() bool { return !connected(a, b)() })
 	other := newHost(t, newKey(t), port)
 	start(t, a, Config{FS: disk, Path: "peers.json"})
-	await(t, "a connection", connected(a, other))
+	testenv.Await(t, "a connection", connected(a, other))
 }
 
 func TestPeerBookSurvivesRestart(t *testing.T) {
@@ -147,7 +147,7 @@ func TestPeerBookSurvivesRestart(t *testing.T) {
 	disk := vfs.NewMem()
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	f := start(t, a, Config{Entries: entries(t, entryWithID(t, b)), FS: disk, Path: "peers.json"})
-	await(t, "a connection", connected(a, b))
+	testenv.Await(t, "a connection", connected(a, b))
 	f.stop()
 
 	c := newHost(t, newKey(t), "0")
@@ -155,7 +155,7 @@ func TestPeerBookSurvivesRestart(t *testing.T) {
 	if !g.HasPeers() {
 		t.Fatal("want a remembered peer, got none")
 	}
-	await(t, "a connection to the remembered peer", connected(c, b))
+	testenv.Await(t, "a connection to the remembered peer", connected(c, b))
 }
 
 func TestBannedPeersAreNotDialled(t *testing.T) {
@@ -165,8 +165,8 @@ func TestBannedPeersAreNotDialled(t *testing.T) {
 	b.Network().Notify(&network.NotifyBundle{ConnectedF: func(network.Network, network.Conn) { dialled <- struct{}{} }})
 	cfg := Config{Entries: entries(t, entryWithID(t, b), entryWithoutID(t, b), entryWithoutID(t, c)), Network: testNetwork{host: a, banned: b.ID()}}
 	f := start(t, a, cfg)
-	await(t, "a connection to the other peer", connected(a, c))
-	await(t, "the banned peer to be identified", func() bool { return f.Configured(b.ID()) })
+	testenv.Await(t, "a connection to the other peer", connected(a, c))
+	testenv.Await(t, "the banned peer to be identified", func() bool { return f.Configured(b.ID()) })
 	f.stop()
 	if len(dialled) > 0 {
 		t.Fatal("want no dial to a banned peer, got one")
@@ -179,10 +179,10 @@ func TestUnreachableEntryIsReportedOnceWithCauseAndFix(t *testing.T) {
 	port := testenv.FreePort()
 	entry := "/ip4/127.0.0.1/tcp/" + port
 	f := start(t, a, Config{Entries: entries(t, entry)})
-	await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", entry, "refused", "fix=") })
+	testenv.Await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", entry, "refused", "fix=") })
 	b := newHost(t, newKey(t), port)
-	await(t, "a connection", connected(a, b))
-	await(t, "a message that the entry was reached", func() bool { return f.log.has("INFO", "bootstrap entry reached", entry) })
+	testenv.Await(t, "a connection", connected(a, b))
+	testenv.Await(t, "a message that the entry was reached", func() bool { return f.log.has("INFO", "bootstrap entry reached", entry) })
 	f.stop()
 	if n := strings.Count(f.log.String(), "bootstrap entry not reached"); n != 1 {
 		t.Fatalf("got %d reports, want 1", n)
@@ -210,8 +210,8 @@ func TestEntryOfThisNodeCausesNoWarning(t *testing.T) {
 	a := newHost(t, newKey(t), "0")
 	for _, entry := range []string{entryWithoutID(t, a), entryWithID(t, a), "/dns4/localhost/tcp/" + portOf(t, a)} {
 		f := start(t, a, Config{Entries: entries(t, entry)})
-		await(t, "a debug message", func() bool { return f.log.has("DEBUG", "leads to this node") })
-		await(t, "an empty peer book", func() bool { return !f.HasPeers() })
+		testenv.Await(t, "a debug message", func() bool { return f.log.has("DEBUG", "leads to this node") })
+		testenv.Await(t, "an empty peer book", func() bool { return !f.HasPeers() })
 		f.stop()
 		if f.log.has("WARN") || f.log.has("ERROR") {
 			t.Errorf("%s: want no warning, got %s", entry, f.log)
@@ -268,12 +268,12 @@ func TestNamesAreResolvedAtEachAttempt(t *testing.T) {
 	for _, entry := range []string{"/dns4/boot.test/tcp/" + portOf(t, b), "/dns4/boot.test/tcp/" + portOf(t, b) + "/p2p/" + b.ID().String()} {
 		z.set(func() { z.ips["boot.test"] = nil })
 		f := start(t, a, Config{Entries: entries(t, entry), Resolver: z.resolver(t)})
-		await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", "no such host") })
+		testenv.Await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", "no such host") })
 		z.set(func() { z.ips["boot.test"] = []string{"127.0.0.1"} })
-		await(t, "a connection", connected(a, b))
+		testenv.Await(t, "a connection", connected(a, b))
 		f.stop()
 		_ = a.Network().ClosePeer(b.ID())
-		await(t, "the disconnection", func() bool { return !connected(a, b)() })
+		testenv.Await(t, "the disconnection", func() bool { return !connected(a, b)() })
 	}
 }
 
@@ -285,8 +285,8 @@ func TestDNSAddrResolvesRecursively(t *testing.T) {
 		"_dnsaddr.more.test": {"dnsaddr=" + entryWithoutID(t, c)},
 	}}
 	start(t, a, Config{Entries: entries(t, "/dnsaddr/lab.test"), Resolver: z.resolver(t)})
-	await(t, "a connection to the peer with an id", connected(a, b))
-	await(t, "a connection to the peer without an id", connected(a, c))
+	testenv.Await(t, "a connection to the peer with an id", connected(a, b))
+	testenv.Await(t, "a connection to the peer without an id", connected(a, c))
 }
 
 func TestIncompleteConfigIsRejected(t *testing.T) {
@@ -320,19 +320,19 @@ func TestEntriesAreReplacedWhileRunning(t *testing.T) {
 			a, b, c := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 			f := start(t, a, Config{Entries: entries(t, entry(t, b))})
 			configured := func(h host.Host) bool { return f.Configured(h.ID()) }
-			await(t, "a connection to the first peer", func() bool { return connected(a, b)() && configured(b) })
+			testenv.Await(t, "a connection to the first peer", func() bool { return connected(a, b)() && configured(b) })
 
 			f.SetEntries(entries(t, entry(t, b), entry(t, c)))
-			await(t, "a connection to the second peer", func() bool { return connected(a, c)() && configured(c) && configured(b) })
+			testenv.Await(t, "a connection to the second peer", func() bool { return connected(a, c)() && configured(c) && configured(b) })
 
 			f.SetEntries(entries(t, entry(t, c)))
-			await(t, "only the second peer to be configured", func() bool { return !configured(b) && configured(c) })
+			testenv.Await(t, "only the second peer to be configured", func() bool { return !configured(b) && configured(c) })
 			if !connected(a, b)() {
 				t.Error("want the peer of the removed entry still connected")
 			}
 			f.SetEntries(nil)
-			await(t, "no peer to be configured", func() bool { return !configured(b) && !configured(c) })
-			await(t, "a remembered peer", f.HasPeers)
+			testenv.Await(t, "no peer to be configured", func() bool { return !configured(b) && !configured(c) })
+			testenv.Await(t, "a remembered peer", f.HasPeers)
 		})
 	}
 }

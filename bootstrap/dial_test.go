@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestWaitDoublesUpToLimit(t *testing.T) {
@@ -89,7 +90,7 @@ func TestNodeWhoseConnectionsAreClosedIsToldThatThePeerMayBeFull(t *testing.T) {
 	_, port, _ := net.SplitHostPort(full.Addr().String())
 	for _, id := range []string{"", "/p2p/" + randomPeerID().String()} {
 		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, "/ip4/127.0.0.1/tcp/"+port+id)})
-		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
+		testenv.Await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
 		if m := r.Missing()[0]; m.Fix != problems.MayBeFull || !r.log.has("WARN", "may be full", "--max-peers") {
 			t.Errorf("got %+v", m)
 		}
@@ -102,7 +103,7 @@ func TestEntryThatLeadsToAnHTTPServerGetsAdviceAboutThePort(t *testing.T) {
 	address := entries(t, server.Listener.Addr().String())[0].Addr.String()
 	for _, id := range []string{"", "/p2p/" + randomPeerID().String()} {
 		r := start(t, newHost(t, newKey(t), "0"), Config{Entries: entries(t, address+id)})
-		await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
+		testenv.Await(t, "a failed dial", func() bool { return len(r.Missing()) > 0 })
 		if m := r.Missing()[0]; m.Fix != problems.WrongPort {
 			t.Errorf("got %+v", m)
 		}

@@ -3,16 +3,31 @@ package bootstrap
 import (
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func probeHost() (host.Host, error) {
 	return libp2p.New(libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.NoListenAddrs)
+}
+
+// onePeerNetwork is a Network on which only one peer completes the handshake. A probe never does, so a node that stays out of
+// the network leaves the probe's connection open.
+type onePeerNetwork struct {
+	testNetwork
+	peer peer.ID
+}
+
+func (n onePeerNetwork) NodesAndReaders() []peer.ID {
+	return slices.DeleteFunc(n.testNetwork.NodesAndReaders(), func(id peer.ID) bool { return id != n.peer })
 }
 
 func TestYoungerNodeWithSameKeyStaysDisconnected(t *testing.T) {
@@ -20,20 +35,21 @@ func TestYoungerNodeWithSameKeyStaysDisconnected(t *testing.T) {
 	key := newKey(t)
 	a, copied, third := newHost(t, key, "0"), newHost(t, key, "0"), newHost(t, newKey(t), "0")
 	original := start(t, a, Config{ProbeHost: probeHost})
-	await(t, "the original to join the network", func() bool { return original.duplicates.uptime() > 0 })
+	testenv.Await(t, "the original to join the network", func() bool { return original.duplicates.uptime() > 0 })
 	original.duplicates.since.Store(new(time.Now().Add(-time.Hour)))
 	for _, entry := range []string{entryWithoutID(t, a), entryWithID(t, a)} {
-		f := start(t, copied, Config{Entries: entries(t, entry, entryWithID(t, third)), ProbeHost: probeHost})
-		await(t, "the copy to disconnect", func() bool { return f.duplicates.yields() && !connected(copied, third)() })
-		await(t, "an error in the copy's log", func() bool {
+		network := onePeerNetwork{testNetwork{host: copied}, third.ID()}
+		f := start(t, copied, Config{Entries: entries(t, entry, entryWithID(t, third)), ProbeHost: probeHost, Network: network})
+		testenv.Await(t, "the copy to disconnect", func() bool { return f.duplicates.yields() && !connected(copied, third)() })
+		testenv.Await(t, "an error in the copy's log", func() bool {
 			return f.log.has("ERROR", "runs with this node's key", entryWithoutID(t, a), a.ID().String())
 		})
 		if f.duplicates.uptime() != 0 {
 			t.Errorf("want no uptime, got %s", f.duplicates.uptime())
 		}
 		original.SetEntries(entries(t, entryWithoutID(t, copied)))
-		await(t, "a warning of the original", func() bool {
-			original.duplicates.suspect(addrs(entryWithoutID(t, copied))) // the copy may close the connection before it answers
+		testenv.Await(t, "a warning of the original", func() bool {
+			original.duplicates.suspect(addrs(entryWithoutID(t, copied))) // On a busy machine, a probe may time out.
 			return original.log.has("WARN", "a copy of this node's key", entryWithoutID(t, copied))
 		})
 		f.stop()
@@ -49,7 +65,7 @@ func TestDuplicateMustHaveTheKey(t *testing.T) {
 	t.Parallel()
 	a, other := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	f := start(t, a, Config{ProbeHost: probeHost})
-	await(t, "the node to join the network", func() bool { return f.duplicates.uptime() > 0 })
+	testenv.Await(t, "the node to join the network", func() bool { return f.duplicates.uptime() > 0 })
 	for name, addr := range map[string]string{
 		"a node with another key":             entryWithoutID(t, other),
 		"a port that leads back to this node": "/ip4/127.0.0.1/tcp/" + forward(t, portOf(t, a), io.Copy),

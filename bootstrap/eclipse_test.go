@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestPublicSubnetsAreDistinguished(t *testing.T) {
@@ -190,7 +192,7 @@ func TestOutboundPeersAreNotPruned(t *testing.T) {
 	b.recordHandshake(peerInfo{id: outbound.ID(), addrs: outbound.Addrs()}, time.Now())
 	b.save(time.Now())
 	start(t, a, Config{FS: disk, Path: "peers.json"})
-	await(t, "the outbound peer to be protected", func() bool { return manager.IsProtected(outbound.ID(), outboundTag) })
+	testenv.Await(t, "the outbound peer to be protected", func() bool { return manager.IsProtected(outbound.ID(), outboundTag) })
 	var others []host.Host
 	for range 4 {
 		h, err := libp2p.New(libp2p.DisableMetrics(), libp2p.NoListenAddrs) // so that it is not dialled back
@@ -203,9 +205,9 @@ func TestOutboundPeersAreNotPruned(t *testing.T) {
 		}
 		others = append(others, h)
 	}
-	await(t, "the manager to know all peers", func() bool { return manager.GetInfo().ConnCount >= 5 })
+	testenv.Await(t, "the manager to know all peers", func() bool { return manager.GetInfo().ConnCount >= 5 })
 	manager.TrimOpenConns(t.Context())
-	await(t, "other peers to be pruned", func() bool { return len(a.Network().Peers()) <= 2 })
+	testenv.Await(t, "other peers to be pruned", func() bool { return len(a.Network().Peers()) <= 2 })
 	if !connected(a, outbound)() {
 		t.Error("want the outbound peer connected")
 	}
@@ -217,7 +219,7 @@ func TestOutboundPeersAreNotPruned(t *testing.T) {
 	if err := outbound.Close(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the end of the protection after the disconnection", func() bool { return !manager.IsProtected(outbound.ID(), outboundTag) })
+	testenv.Await(t, "the end of the protection after the disconnection", func() bool { return !manager.IsProtected(outbound.ID(), outboundTag) })
 }
 
 // TestForgedAnnouncementsDisplaceNoPeer covers an attacker that announces a thousand peers

@@ -11,12 +11,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func newKey(t *testing.T) crypto.PrivKey {
@@ -34,7 +35,7 @@ func newHost(t *testing.T, key crypto.PrivKey, port string) host.Host {
 	t.Helper()
 	var h host.Host
 	var err error
-	await(t, "a host on port "+port, func() bool {
+	testenv.Await(t, "a host on port "+port, func() bool {
 		h, err = libp2p.New(libp2p.Identity(key), libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/"+port))
 		return err == nil
 	})
@@ -154,20 +155,6 @@ func start(t *testing.T, h host.Host, cfg Config) *running {
 		}
 	})
 	return r
-}
-
-// await polls, because sockets do not work in virtual time.
-func await(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-t.Context().Done():
-			t.Fatalf("timed out waiting for %s", what)
-		case <-tick.C:
-		}
-	}
 }
 
 func connected(a, b host.Host) func() bool {

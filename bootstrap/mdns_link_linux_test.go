@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // plugIn adds an interface with a cable that leads nowhere, and returns it once it has a carrier.
@@ -23,7 +24,7 @@ func plugIn(t *testing.T, name, address string) (found lanInterface) {
 	ip(t, "addr", "add", address, "dev", name)
 	ip(t, "link", "set", name, "up")
 	ip(t, "link", "set", "veth-"+name, "up")
-	await(t, "the interface "+name, func() bool {
+	testenv.Await(t, "the interface "+name, func() bool {
 		used, _, _ := lanInterfaces()
 		i := slices.IndexFunc(used, func(i lanInterface) bool { return i.Name == name })
 		if i >= 0 {
@@ -83,7 +84,7 @@ func TestMDNSWithdrawsOnlyTheNameOfTheInterfaceThatChanges(t *testing.T) {
 	second := hear(changing, func(a announcement) bool { return len(a.Addrs) == 2 })
 
 	ip(t, "link", "set", "lp0", "down")
-	await(t, "a lost interface", func() bool { return slices.Contains(node.Interfaces(), Interface{"lp0", "down"}) })
+	testenv.Await(t, "a lost interface", func() bool { return slices.Contains(node.Interfaces(), Interface{"lp0", "down"}) })
 	ip(t, "link", "set", "lp0", "up")
 	hear(changing, func(a announcement) bool { return a.leaving && a.instance == second.instance })
 
@@ -120,7 +121,7 @@ func TestMDNSOutlastsAStalledInterface(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await(t, "a full buffer", func() bool {
+	testenv.Await(t, "a full buffer", func() bool {
 		return errors.Is(stalled.sockets.send(responder.Query(someService.domain())), os.ErrDeadlineExceeded)
 	})
 	links.start(bad.Name, stalled)
@@ -130,7 +131,7 @@ func TestMDNSOutlastsAStalledInterface(t *testing.T) {
 	}
 	neighbour := listenOn(t, good)
 	links.start(good.Name, working)
-	await(t, "a report", func() bool { return strings.Contains(links.problem(bad.Name), "does not transmit") })
+	testenv.Await(t, "a report", func() bool { return strings.Contains(links.problem(bad.Name), "does not transmit") })
 	hear(neighbour, isPresent)
 	if problem := links.problem(good.Name); problem != "" {
 		t.Errorf("the good interface has the problem %q", problem)
@@ -147,10 +148,10 @@ func TestMDNSRepliesToAResolverFromTheAddressThatItAsked(t *testing.T) {
 	ip(t, "addr", "add", "10.77.0.2/24", "dev", "lp0")
 	plugIn(t, "lp1", "10.77.1.1/24")
 	node := startOnAllInterfaces(t)
-	await(t, "two interfaces", func() bool { return len(node.Interfaces()) == 2 })
+	testenv.Await(t, "two interfaces", func() bool { return len(node.Interfaces()) == 2 })
 	resolver := dns.Client{Dialer: &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.IPv4(10, 77, 0, 1)}}}
 	var reply *dns.Msg
-	await(t, "a reply", func() bool {
+	testenv.Await(t, "a reply", func() bool {
 		reply, _, _ = resolver.Exchange(responder.Query(someService.domain()), "10.77.0.2:5353")
 		return reply != nil
 	})

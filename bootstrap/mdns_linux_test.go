@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/zeroconf/v2"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 const inNamespace = "LP2P_TEST_IN_NAMESPACE"
@@ -72,7 +73,7 @@ func TestMDNSFindsPeersOnceNetworkIsUp(t *testing.T) {
 	a, b := newPublicHost(), newPublicHost()
 	cfg := Config{MDNS: true, ServiceName: "_lp2p-00000001._udp"}
 	fa, fb := start(t, a, cfg), start(t, b, cfg)
-	await(t, "a warning of each node", func() bool {
+	testenv.Await(t, "a warning of each node", func() bool {
 		const warning = "cannot look for peers on the LAN"
 		return fa.log.has("WARN", warning) && fb.log.has("WARN", warning)
 	})
@@ -84,13 +85,13 @@ func TestMDNSFindsPeersOnceNetworkIsUp(t *testing.T) {
 	ip(t, "addr", "add", "10.77.0.1/24", "dev", "lp0")
 	ip(t, "link", "set", "lp0", "up")
 	ip(t, "link", "set", "lp1", "up")
-	await(t, "a connection", connected(a, b))
-	await(t, "a message with the interfaces", func() bool {
+	testenv.Await(t, "a connection", connected(a, b))
+	testenv.Await(t, "a message with the interfaces", func() bool {
 		return fa.log.has("INFO", "looking for peers on the LAN", "lp0", "skipped=", "tun0 (point-to-point)")
 	})
 	first := a.Network().ConnsToPeer(b.ID())[0].ID()
 	_ = a.Network().ClosePeer(b.ID())
-	await(t, "another connection", func() bool {
+	testenv.Await(t, "another connection", func() bool {
 		conns := a.Network().ConnsToPeer(b.ID())
 		return len(conns) > 0 && conns[0].ID() != first
 	})
@@ -108,7 +109,7 @@ func TestMDNSFindsOnlyPeersOfSameChain(t *testing.T) {
 		h := newHost(t, newKey(t), "0")
 		start(t, h, Config{MDNS: true, ServiceName: service})
 		for _, same := range chains[service] {
-			await(t, "a connection between nodes of one chain", connected(h, same))
+			testenv.Await(t, "a connection between nodes of one chain", connected(h, same))
 		}
 		chains[service] = append(chains[service], h)
 	}
@@ -136,7 +137,7 @@ func TestMDNSWorksWithTheLibraryOfLibp2p(t *testing.T) {
 	}
 	defer server.Shutdown()
 	start(t, current, Config{MDNS: true, ServiceName: name})
-	await(t, "a connection", connected(current, earlier))
+	testenv.Await(t, "a connection", connected(current, earlier))
 
 	found := make(chan *zeroconf.ServiceEntry, 16)
 	go func() {

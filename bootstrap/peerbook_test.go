@@ -18,6 +18,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func someIDs(t *testing.T, n int) []peer.ID {
@@ -264,7 +266,7 @@ func TestEphemeralPeerIsNotRemembered(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	await(t, "a remembered peer", f.HasPeers)
+	testenv.Await(t, "a remembered peer", f.HasPeers)
 	f.stop()
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
 	if b.peers[persistent.ID()] == nil || b.peers[ephemeral.ID()] != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestProgramsWithoutAChainAreNoCrowdAndAreNotRemembered(t *testing.T) {
@@ -25,7 +27,7 @@ func TestProgramsWithoutAChainAreNoCrowdAndAreNotRemembered(t *testing.T) {
 		others = append(others, peer.AddrInfo{ID: reader.ID(), Addrs: reader.Addrs()})
 	}
 	for _, other := range others {
-		await(t, "a connection", func() bool { return own.Connect(t.Context(), other) == nil })
+		testenv.Await(t, "a connection", func() bool { return own.Connect(t.Context(), other) == nil })
 	}
 
 	c.poll(time.Now())

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestNameOfAnEntryLeadsToAPeerThatHasMoved(t *testing.T) {
@@ -19,7 +21,7 @@ func TestNameOfAnEntryLeadsToAPeerThatHasMoved(t *testing.T) {
 	cfg := Config{FS: disk, Path: BookName, Resolver: z.resolver(t)}
 	first := start(t, a, cfg)
 	first.SetEntries(entries(t, "/dnsaddr/lab.test"))
-	await(t, "a connection", connected(a, b))
+	testenv.Await(t, "a connection", connected(a, b))
 	first.stop()
 
 	moved := newHost(t, key, "0")
@@ -27,7 +29,7 @@ func TestNameOfAnEntryLeadsToAPeerThatHasMoved(t *testing.T) {
 	z.set(func() { z.txt["_dnsaddr.lab.test"] = []string{"dnsaddr=" + entryWithID(t, moved)} })
 	again := newHost(t, newKey(t), "0")
 	start(t, again, cfg)
-	await(t, "a connection at the new port", connected(again, moved))
+	testenv.Await(t, "a connection at the new port", connected(again, moved))
 }
 
 func TestNewAddressesDisplaceNoName(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 
 	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 // agentKey is a host's key whose agent can be stopped.
@@ -37,11 +38,11 @@ func TestHandshakeThatTheSignerFailsIsNotBlamedOnTheNetwork(t *testing.T) {
 	t.Cleanup(func() { _ = h.Close() })
 	other := newHost(t, newKey(t), "0")
 	c := start(t, h, Config{Entries: entries(t, entryWithID(t, other))})
-	await(t, "a missing peer", func() bool { return len(c.Missing()) > 0 })
+	testenv.Await(t, "a missing peer", func() bool { return len(c.Missing()) > 0 })
 	m := c.Missing()[0]
 	if !strings.Contains(m.Error, "signer") || !strings.Contains(m.Fix, "signer") || strings.Contains(m.Fix+c.log.String(), "firewall") {
 		t.Errorf("want the signer's error and advice, got %+v", m)
 	}
 	key.stopped.Store(false)
-	await(t, "a connection", connected(h, other))
+	testenv.Await(t, "a connection", connected(h, other))
 }

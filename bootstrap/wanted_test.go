@@ -13,6 +13,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/testenv"
 )
 
 func TestAnnouncedPeerIsDialledOftenOnlyWhileItIsAnnounced(t *testing.T) {
@@ -48,7 +50,7 @@ func TestMissingPeerNamesWhoAnswersInItsPlace(t *testing.T) {
 		want string
 	}{{other, entryWithID(t, other)}, {a, "leads to this node itself"}} {
 		c := start(t, a, Config{Entries: entries(t, entryWithoutID(t, row.at)+"/p2p/"+randomPeerID().String())})
-		await(t, "a missing peer", func() bool { return len(c.Missing()) > 0 })
+		testenv.Await(t, "a missing peer", func() bool { return len(c.Missing()) > 0 })
 		if m := c.Missing()[0]; !strings.Contains(m.Error+m.Fix, row.want) || strings.Contains(m.Fix, a.ID().String()) {
 			t.Errorf("want %q, got %+v", row.want, m)
 		}
@@ -75,7 +77,7 @@ func TestEntryLeadsThroughALoadBalancer(t *testing.T) {
 		}
 	}()
 	start(t, a, Config{Entries: entries(t, balancer.Addr().String())})
-	await(t, "a connection", func() bool { return len(a.Network().Peers()) > 0 || accepted.Load() > 50 })
+	testenv.Await(t, "a connection", func() bool { return len(a.Network().Peers()) > 0 || accepted.Load() > 50 })
 	if len(a.Network().Peers()) == 0 {
 		t.Error("want a connection after 50 attempts")
 	}
@@ -85,12 +87,12 @@ func TestPeersWordAboutADuplicateOnlyWarns(t *testing.T) {
 	t.Parallel()
 	a, liar := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	c := start(t, a, Config{Entries: entries(t, entryWithID(t, liar)), ProbeHost: probeHost})
-	await(t, "a connection", connected(liar, a))
+	testenv.Await(t, "a connection", connected(liar, a))
 	report := instanceLine{Instance: "other", Addresses: []string{entryWithoutID(t, liar)}}
 	if _, err := askInstance(t.Context(), liar.Network().ConnsToPeer(a.ID())[0], report); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "a probe", func() bool { return c.log.has("no other node with this node's key is there") })
+	testenv.Await(t, "a probe", func() bool { return c.log.has("no other node with this node's key is there") })
 	if !strings.Contains(c.ReportedDuplicate(), liar.ID().String()) || c.Duplicate() != nil {
 		t.Errorf("got the report %q and the duplicate %v", c.ReportedDuplicate(), c.Duplicate())
 	}
