@@ -15,13 +15,15 @@ const maxGaps = 20
 func (h *handlers) describeGap(g mempool.Gap) client.Gap {
 	dropped := h.node.Ledger().Pool().DroppedAt(g.From, g.Nonce)
 	fix := ""
+	commands := gapadvice.ForKey(g.From)
 	if g.Amount > 0 {
+		commands = commands.ForPayment()
 		fix = fmt.Sprintf("closing the gap releases payments with a total amount of %d, which the key has to afford besides the transaction that closes it, so do not send them again; ", g.Amount)
 	}
 	if g.Missing > 1 {
 		fix += fmt.Sprintf("%d nonces are missing in all, so ask again after each one; ", g.Missing)
 	}
-	fix += gapadvice.ForKey(g.From).Advise(g.Nonce, dropped)
+	fix += commands.Advise(g.Nonce, dropped)
 	return client.Gap{From: g.From, Nonce: g.Nonce, Stranded: g.Stranded, Amount: g.Amount, Dropped: dropped, Fix: fix}
 }
 

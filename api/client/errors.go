@@ -38,6 +38,7 @@ const (
 	CodeHighFee         Code = "high_fee"          // the node asks for more than a Sender pays unasked
 	CodeUnderpaid       Code = "underpaid"         // an earlier record of the key pays too little for the node
 	CodePaymentRefused  Code = "payment_refused"   // a Sender does not sign a payment twice
+	CodeReserved        Code = "reserved"          // the nonce belongs to an open file of Sender.SignFile
 	CodeReceiptTooLarge Code = "receipt_too_large" // the node cannot make a receipt that verifiers accept
 )
 

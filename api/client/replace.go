@@ -48,6 +48,15 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 	if err := rules.VerifyTransactions(txs); err != nil { // or the node could choose what the key signs
 		return nil, err
 	}
+	stored, err := s.readOutbox(ctx, rules)
+	if err != nil {
+		return nil, err
+	}
+	for _, tx := range txs {
+		if err := checkNotInFile(stored.openFiles, tx); err != nil {
+			return nil, err
+		}
+	}
 	if err := sendhook.Confirm(ctx, txs); err != nil {
 		return nil, err
 	}
@@ -97,7 +106,7 @@ func (s *Sender) replaceable(ctx context.Context, rules *chain.Rules, id chain.H
 	case status.State == StateUnknown && status.Lag() != "":
 		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", s.client.Redacted(), id, status.Behind)
 	case status.Transaction.IsZero() && !isRefused():
-		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced, so %s", id, status.State, s.adviseResume(ctx, id))
+		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced, so %s", id, status.State, resumeAdvice(sendhook.Commands(ctx, s.from), id))
 	case status.State != StatePending || status.Transaction.IsZero():
 		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced", id, status.State)
 	default:

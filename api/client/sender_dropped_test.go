@@ -370,7 +370,7 @@ func TestWarningAboutAForwardedPaymentNamesTheResumeAndNoPaymentThatTheNodeHas(t
 	warnings := n.warnings(client.CodeReleasesPayments)
 	send(t, n.sender(cfg), noWait, "other")
 	text := strings.Join(*warnings, "\n")
-	if !strings.Contains(text, "record --resume "+missing.String()) || strings.Contains(text, waiting.ID().String()) {
+	if !strings.Contains(text, "send --resume "+missing.String()) || strings.Contains(text, waiting.ID().String()) {
 		t.Errorf("got %q", text)
 	}
 	n.want("missing", "waiting", "other")

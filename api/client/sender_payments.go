@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
@@ -40,23 +41,30 @@ type dormantPayments struct {
 // the gap, so that a repeated script would find nothing dormant when it comes to the receiver of the stranded payment.
 func (d *driver) checkRevival(ctx context.Context, dormant dormantPayments, to chain.Address) error {
 	if dormant.hasStranded {
-		return d.strandedError(ctx)
+		return d.strandedError(sendhook.Commands(ctx, d.from).ForPayment())
 	}
 	i := slices.IndexFunc(dormant.offered, func(tx *chain.Transaction) bool { return tx.To == to })
 	if i < 0 {
 		return nil
 	}
 	earlier := dormant.offered[i]
-	return lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s",
-		earlier.ID(), earlier.Amount, earlier.To, d.adviseResume(ctx, earlier.ID()))
+	return lasting(CodeReleasesPayments, "nothing was sent, because the earlier payment %s with the amount %d to %s could be paid as well: first %s%s",
+		earlier.ID(), earlier.Amount, earlier.To, d.adviseResume(ctx, earlier), d.adviseReset())
 }
 
 // strandedError refuses a transaction that could release stranded payments. Its advice is about the missing nonce, because
 // the resume of a stranded payment would only wait for that.
-func (d *driver) strandedError(ctx context.Context) error {
+func (d *driver) strandedError(commands gapadvice.Commands) error {
 	nonce := d.account.NextNonce
+	if err := checkUnreserved(d.box.Reservations(), nonce); err != nil {
+		return err
+	}
+	advice := commands.Advise(nonce, d.dropped())
+	if d.account.StrandedAmount == 0 { // Only the outbox has them.
+		advice += d.adviseReset()
+	}
 	return lasting(CodeReleasesPayments, "nothing was sent, because earlier payments of this key wait behind the missing nonce %d, and could be "+
-		"paid as well; do not send them again, but make sure that the key can afford them, and close that gap: %s", nonce, sendhook.Commands(ctx, d.from).Advise(nonce, d.dropped()))
+		"paid as well; do not send them again, but make sure that the key can afford them, and close that gap: %s", nonce, advice)
 }
 
 // dropped returns the id of the transaction that last had the node's next nonce, or zero. The outbox may still have one
@@ -76,7 +84,7 @@ func (d *driver) keepsStranded() bool { return d.cfg.KeepStranded && d.account.S
 // repeated call still gets its earlier record, and after resubmit, which may have closed the gap with an item in flight.
 func (d *driver) refuseRelease(ctx context.Context) error {
 	if d.keepsStranded() {
-		why := d.strandedError(ctx)
+		why := d.strandedError(sendhook.Commands(ctx, d.from))
 		for _, it := range d.filter((*item).unsigned) {
 			d.refuse(it, why)
 		}

@@ -28,7 +28,8 @@ func TestNewPaymentRevivesNoneOfTheOutboxToItsReceiver(t *testing.T) {
 	send(t, first, noWait, "record")
 	earlier := pay(t, first, 5, "earlier")
 	n := newTestNode(t)
-	wantSecondPaymentRefused(t, n, cfg, shop, "record --resume "+earlier.ID().String())
+	wantSecondPaymentRefused(t, n, cfg, shop, "send --resume "+earlier.ID().String())
+	wantSecondPaymentRefused(t, n, cfg, shop, "if the chain was started again, remove "+cfg.Dir)
 	resumeOnce(t, n.sender(cfg), earlier.ID())
 	pay(t, n.sender(cfg), 5, "meant as a second one")
 	n.want("record", "earlier", "meant as a second one")
@@ -44,7 +45,7 @@ func TestNewPaymentReleasesNoStrandedOne(t *testing.T) {
 		if _, err := n.api.Submit(t.Context(), stranded); err != nil {
 			t.Fatal(err)
 		}
-		advice := "record --resume " + missing.ID().String()
+		advice := "send --resume " + missing.ID().String()
 		if !hasOutbox {
 			cfg.Dir = ""
 			advice = "filling the gap forfeits that payment"
@@ -61,6 +62,7 @@ func TestNewPaymentFillsNoGapBeforeAPaymentOfTheOutbox(t *testing.T) {
 	pay(t, first.sender(cfg), 7, "stranded")
 	n := newTestNode(t)
 	wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), "record --text nonce-0")
+	wantSecondPaymentRefused(t, n, cfg, chain.Address(n.ID()), "if the chain was started again, remove "+cfg.Dir)
 }
 
 func TestKeepStrandedRefusesOnlyNewRecords(t *testing.T) {

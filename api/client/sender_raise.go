@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -84,7 +85,7 @@ func (d *driver) signWithHigherFee(ctx context.Context, it *item, spent uint64) 
 	if isHeld, err := d.isHeldBehindGap(ctx, old); isHeld || err != nil {
 		return nil, err
 	}
-	why := d.check(t, lowest)
+	why := cmp.Or(checkNotInFile(d.box.Reservations(), old), d.check(t, lowest))
 	if cost := spent + t.Fee - old.Fee; why == nil && cost > d.account.Balance {
 		why = fmt.Errorf("the key would need %d coins, of which %d are pending and %d raise the fee to %d, but it has %d",
 			cost, spent, t.Fee-old.Fee, t.Fee, d.account.Balance)

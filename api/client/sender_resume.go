@@ -7,6 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/recoveries/guard"
 )
@@ -105,7 +106,7 @@ func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []
 			if tx.To != "" || stored.hasReplacement(tx) {
 				return fmt.Errorf("%s, and this one would displace it: repeat the command once the pending one is in a block", taken)
 			}
-			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: afterwards, " + s.adviseResume(ctx, rival.ID())})
+			s.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: taken + ", and this record may displace it: afterwards, " + s.adviseResume(ctx, rival.Transaction)})
 			break
 		}
 	}
@@ -114,8 +115,16 @@ func (s *Sender) checkDisplacement(ctx context.Context, stored storedTxs, txs []
 
 // adviseResume returns the advice for a transaction that may have been dropped. It predicts nothing, because only Resume
 // has the facts.
-func (s *Sender) adviseResume(ctx context.Context, id chain.Hash) string {
-	return fmt.Sprintf("run %s, which completes that transaction or says what has become of it", sendhook.Commands(ctx, s.from).Resume(id.String()))
+func (s *Sender) adviseResume(ctx context.Context, tx *chain.Transaction) string {
+	commands := sendhook.Commands(ctx, s.from)
+	if tx.Amount > 0 {
+		commands = commands.ForPayment()
+	}
+	return resumeAdvice(commands, tx.ID())
+}
+
+func resumeAdvice(commands gapadvice.Commands, id chain.Hash) string {
+	return fmt.Sprintf("run %s, which completes that transaction or says what has become of it", commands.Resume(id.String()))
 }
 
 // keepResumed adds a transaction that is resumed alone to the outbox, which lacks it if it comes from a reverted block, or
@@ -123,7 +132,7 @@ func (s *Sender) adviseResume(ctx context.Context, id chain.Hash) string {
 // of the replacement that raiseFees makes.
 func (d *driver) keepResumed(context.Context) error {
 	for _, it := range d.filter(func(it *item) bool { return it.resumed && len(it.job.items) == 1 && d.lacksNonce(it) }) {
-		stored := storedTxs{d.box.Entries(), d.box.Replacements()}
+		stored := storedIn(d.box)
 		if len(stored.selectByID(it.Transaction.ID())) == 0 {
 			_, _ = d.box.Add([]*chain.Transaction{it.Transaction}) // The same bytes are safe to submit even if this fails.
 		}

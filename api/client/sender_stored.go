@@ -13,6 +13,11 @@ import (
 type storedTxs struct {
 	originals    []outbox.Entry
 	replacements []outbox.Entry
+	openFiles    []outbox.Reservation
+}
+
+func storedIn(box *outbox.Outbox) storedTxs {
+	return storedTxs{box.Entries(), box.Replacements(), box.Reservations()}
 }
 
 func (s *Sender) readOutbox(ctx context.Context, rules *chain.Rules) (storedTxs, error) {
@@ -21,7 +26,7 @@ func (s *Sender) readOutbox(ctx context.Context, rules *chain.Rules) (storedTxs,
 		return storedTxs{}, err
 	}
 	defer box.Unlock()
-	return storedTxs{box.Entries(), box.Replacements()}, nil
+	return storedIn(box), nil
 }
 
 // selectByID returns the transaction with an id. For the zero id, it returns the originals of all records.

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -40,44 +40,62 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain submit block.json --json\n  lp2pnode chain submit payouts.jsonl --wait",
 	}
 	waits := cmd.Flags().Bool("wait", false, "Wait until each payment is settled or replaced.")
+	var timeout time.Duration
+	addTimeoutFlag(cmd, &timeout)
 	return c.withAdmin(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		if _, typed := screen.Descriptor(c.in); typed && len(args) == 0 {
 			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
 		}
-		raw, err := readJSON(ctx, cmp.Or(first(args), "-"), c.in)
+		path := cmp.Or(first(args), "-")
+		text, err := readText(ctx, path, c.in, client.MaxPaymentFile)
 		if err != nil {
 			return asUsage(err)
 		}
-		lines := splitJSON(raw)
-		if isTransaction(lines[0]) {
-			return c.submitPayments(ctx, node, cmp.Or(first(args), "standard input"), lines, *waits)
-		}
-		if *waits {
-			return usagef("--wait is for signed payments, and this is none")
-		}
-		return c.submitBlocks(ctx, node, lines)
+		return withTimeout(ctx, timeout, func(ctx context.Context) error {
+			values := input.NewScanner(bytes.NewReader(text), len(text)+1)
+			switch hasValue := values.Scan(); {
+			case hasValue && isTransaction(values.Bytes()):
+				return c.submitPayments(ctx, node, cmp.Or(first(args), "standard input"), text, *waits)
+			case *waits:
+				return usagef("--wait is for a file of lp2pnode send --out, and this does not begin with a signed payment")
+			}
+			return c.submitBlocks(ctx, node, splitJSON(text))
+		})
 	})
 }
 
-// splitJSON returns the lines of a text if the first is JSON by itself, and otherwise the whole text.
-func splitJSON(raw []byte) [][]byte {
-	lines := bytes.Split(raw, []byte("\n"))
-	if !jsontext.Value(lines[0]).IsValid() {
-		return [][]byte{raw}
+// splitJSON returns the values of a text in the canonical layout. A text that does not begin with JSON stays whole, and a later
+// line stays as it is, so that the node names the rule that it breaks.
+func splitJSON(text []byte) (all [][]byte) {
+	values := input.NewScanner(bytes.NewReader(text), len(text)+1)
+	for values.Scan() {
+		value, err := input.JSON(values.Bytes())
+		if err != nil && len(all) == 0 {
+			break
+		} else if err != nil {
+			value = bytes.Clone(values.Bytes())
+		}
+		all = append(all, value)
 	}
-	return lines
+	if len(all) == 0 || values.Err() != nil {
+		return [][]byte{canonicalOrRaw(text)}
+	}
+	return all
 }
 
+// submitBlocks stops at the first block that the node does not store.
 func (c *cli) submitBlocks(ctx context.Context, node *client.Client, blocks [][]byte) error {
-	for _, raw := range blocks {
-		if len(bytes.TrimSpace(raw)) == 0 {
-			continue
-		}
+	for i, raw := range blocks {
 		result, err := node.SubmitBlock(ctx, raw)
 		if err != nil {
 			return adviseSubmitter(ctx, node, err)
 		}
-		if err := cmp.Or(c.show(printSubmittedBlock)(result, nil), notStored(result)); err != nil {
+		if err := c.show(printSubmittedBlock)(result, nil); err != nil {
+			return err
+		}
+		if err := notStored(result); err != nil && len(blocks) > 1 {
+			return fmt.Errorf("stopped after %d of %d blocks, because %w", i, len(blocks), err)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -134,11 +152,24 @@ const maxBlockFile = 24 << 20
 // readJSON returns a block or transaction from a file, or for "-" from stdin, in the canonical layout.
 // A text that is not JSON stays as it is, so that the node names the rule that it breaks.
 func readJSON(ctx context.Context, path string, stdin io.Reader) ([]byte, error) {
+	text, err := readText(ctx, path, stdin, maxBlockFile)
+	return canonicalOrRaw(text), err
+}
+
+func canonicalOrRaw(text []byte) []byte {
+	if canonical, err := input.JSON(text); err == nil {
+		return canonical
+	}
+	return bytes.TrimSpace(text)
+}
+
+// readText returns the JSON in a file, or for "-" in stdin, and refuses an empty text.
+func readText(ctx context.Context, path string, stdin io.Reader, limit int64) ([]byte, error) {
 	var raw []byte
 	done := make(chan error, 1)
 	go func() { // a read cannot be cancelled: it ends with the program
 		var err error
-		raw, err = readInput(path, stdin, maxBlockFile)
+		raw, err = readInput(path, stdin, limit)
 		done <- err
 	}()
 	select {
@@ -149,15 +180,12 @@ func readJSON(ctx context.Context, path string, stdin io.Reader) ([]byte, error)
 			return nil, err
 		}
 	}
-	raw = bytes.TrimSpace(raw)
-	if len(raw) == 0 && path == "-" {
+	isEmpty := len(bytes.TrimSpace(raw)) == 0
+	if isEmpty && path == "-" {
 		return nil, usagef("standard input is empty: pipe JSON into the command, or pass a FILE")
 	}
-	if len(raw) == 0 {
+	if isEmpty {
 		return nil, usagef("%s is empty: check the command that wrote it", path)
-	}
-	if canonical, err := input.JSON(raw); err == nil {
-		return canonical, nil
 	}
 	return raw, nil
 }

@@ -116,7 +116,7 @@ func TestAdvisedResumeKeepsTheNodeKey(t *testing.T) {
 	stranded := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7 --node-key"))
 	p.expire()
 	p.succeed("record --wait=false --node-key --resume " + stranded)
-	p.refuse("send "+string(p.rich())+" 1 --node-key", exitFailure, "record --resume "+dropped+" --wait --node-key")
+	p.refuse("send "+string(p.rich())+" 1 --node-key", exitFailure, "send --resume "+dropped+" --wait --node-key")
 }
 
 func TestNodeKeyOfAValidatorPays(t *testing.T) {

@@ -23,18 +23,34 @@ func unusedAddressText(address chain.Address) string {
 // ownsAddress reports whether an address is that of a signing key or a node key, in one of the given data
 // directories or in any that the machine knows.
 func (e environment) ownsAddress(address chain.Address, dirs ...string) bool {
+	return e.ownAddresses(dirs...)[address]
+}
+
+// ownAddresses returns all addresses for which ownsAddress holds.
+func (e environment) ownAddresses(dirs ...string) map[chain.Address]bool {
 	dirs = append(dirs, e.dataDir(), e.setting("data-dir"))
 	for _, one := range e.localChains() {
 		dirs = append(dirs, one.Dir)
 	}
-	return slices.ContainsFunc(dirs, func(dir string) bool { return dir != "" && hasAddress(dir, address) })
+	own := map[chain.Address]bool{}
+	for _, dir := range dirs {
+		if dir == "" {
+			continue
+		}
+		entries, _ := keysIn(dir).List() // key list reports the files that cannot be read
+		for _, entry := range entries {
+			own[entry.Address] = true
+		}
+		own[nodeAddressIn(dir)] = true
+	}
+	delete(own, "")
+	return own
 }
 
-func hasAddress(dir string, address chain.Address) bool {
-	if _, err := keysIn(dir).Get(string(address)); err == nil {
-		return true
-	}
-	return address != "" && nodeAddressIn(dir) == address
+// ownAddresses returns the addresses of the keyring, and all others that are the user's.
+func (k *keyring) ownAddresses() map[chain.Address]bool {
+	l := k.options.location
+	return k.env.ownAddresses(k.usualDir(), l.NodeKeys, l.SpareKeys)
 }
 
 // setMinerAddress takes an address, or the name of a key in the data directory or the default one.

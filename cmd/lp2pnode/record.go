@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,10 +11,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
-	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -84,7 +81,7 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 		if err := r.checkContinuing(cmd, args); err != nil {
 			return err
 		}
-		return r.continueSent(ctx)
+		return r.continueSent(ctx, r.resume, r.replace)
 	}
 	if r.useNodeKey {
 		return usagef("--node-key is only for --resume and --replace: sign a new record with one of your keys")
@@ -198,81 +195,4 @@ func (r *recorder) showKept(ctx context.Context, result *job.Result) error {
 		printSent(out, tx)
 		printProof(out, tx.Receipt)
 	})(tx, err)
-}
-
-// continueSent is record --replace and record --resume.
-func (r *recorder) continueSent(ctx context.Context) (err error) {
-	flag, which := "--resume", r.resume
-	if r.replace != "" {
-		flag, which = "--replace", r.replace
-	}
-	var id chain.Hash
-	if which != "all" {
-		if id, err = parseID(which); err != nil || id == (chain.Hash{}) {
-			return usagef("%s: want all, or the id of a transaction, got %.80q", flag, which)
-		}
-	}
-	if r.replace != "" && r.fee == "" {
-		return usagef("--replace needs the new fee: pass --fee AMOUNT")
-	}
-	var t chain.Transaction
-	r.continues = true
-	if err := r.prepare(ctx, &t); err != nil {
-		return err
-	}
-	if r.replace != "" {
-		if err := r.checkReplacements(ctx, id, t.Fee); err != nil {
-			return err
-		}
-	}
-	confirming := sendhook.WithConfirmation(ctx, func(txs []*chain.Transaction) error { return r.confirmContinued(ctx, txs) })
-	results, err := r.watch(confirming, 0, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
-		if r.resume != "" {
-			return r.library.Resume(ctx, opts, id)
-		}
-		return r.library.Replace(ctx, opts, id, t.Fee)
-	})
-	if len(results) == 0 && err != nil {
-		if !client.MayPass(err) && r.needsNodeKey(ctx, id) {
-			return fmt.Errorf("%w; it is the node's own key, so pass --node-key", err)
-		}
-		return r.explainBalance(ctx, err)
-	}
-	if which != "all" {
-		return r.showSent(r.conclude(ctx, results[0]))
-	}
-	list := []*sent{}
-	var revoked revokedRecords
-	for _, result := range results {
-		if result.Transaction != nil {
-			list = append(list, r.newSent(result))
-			continue
-		}
-		isCounted := !hasEnded(result.Err) && revoked.add(result.Err) // After the end, each line has the data to record elsewhere.
-		if !isCounted && !errors.Is(err, result.Err) {
-			fmt.Fprintln(r.err, printable(result.Err.Error()))
-		}
-	}
-	if revoked.n > 0 && errors.Is(err, client.ErrRevoked) {
-		err = nil
-	}
-	shown := r.show(func(out *printer, list []*sent) {
-		for _, tx := range list {
-			out.row(tx.ID, tx.State)
-		}
-	})(list, nil)
-	if isInterrupt(ctx, err) {
-		err = r.repeatToContinue(ctx, err)
-	}
-	return errors.Join(err, revoked.err("transaction"), shown)
-}
-
-// needsNodeKey reports whether a transaction is from the node of this machine, while the command signs with another key.
-func (r *recorder) needsNodeKey(ctx context.Context, id chain.Hash) bool {
-	own := r.surveyed.status
-	if own == nil || own.DataDir == "" || own.PeerID == string(r.key.Address()) {
-		return false
-	}
-	status, err := r.sender.node.Transaction(ctx, id)
-	return err == nil && !status.Transaction.IsZero() && string(status.Transaction.From) == own.PeerID
 }

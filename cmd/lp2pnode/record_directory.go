@@ -56,7 +56,8 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 	o.LeftOut, o.Sent = report.leaveOut, report.add
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	report.line.end()
-	isAllRefused := client.CodeOf(err) == client.CodeReleasesPayments && len(report.listed) == 0
+	isKeyHeldUp := client.CodeOf(err) == client.CodeReleasesPayments || client.CodeOf(err) == client.CodeReserved
+	isAllRefused := isKeyHeldUp && len(report.listed) == 0
 	if result == nil || isAllRefused {
 		return err
 	}

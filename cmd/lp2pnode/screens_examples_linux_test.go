@@ -119,6 +119,8 @@ var minedExamples = []screenExample{
 	{line: "record --text $HOSTILE", shows: "pending"},
 	{line: "record $EVILFILE other.pdf", shows: "pending"},
 	{line: "pool", mode: query, shows: "4 transactions"},
+	{line: "send savings 5 --nonce 0 --out rival.jsonl", shows: "Nothing is sent yet"},
+	{line: "chain submit rival.jsonl", status: exitFailure, shows: "1 payment: 1 contested"},
 	{line: "tx $PAYMENT", mode: query, shows: "pending"},
 	{line: "account", mode: query, shows: "balance"},
 	{line: "account --history", mode: query, shows: "sent .* pending"},

@@ -15,16 +15,23 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/cmd/internal/paymentfile"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/paymentlist"
 	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 const aboutSending = `
 
 The command signs the transaction locally, so the node never sees your key. It also chooses the
 nonce, which lets you send several transactions in a row without waiting for a block.`
+
+const aboutResumingPayments = `
+
+Each run makes a new payment. If the outcome of one is not known, or the node has dropped it, do not
+repeat the command, but pass its ID to --resume. That completes the payment, or says what has become
+of it.`
 
 const aboutSystemAccount = `
 
@@ -33,41 +40,88 @@ bond. On any other chain, the command refuses to send coins to that account.`
 
 func newSend(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "send TO AMOUNT",
-		Short:   "Send coins to an address, or to one of your keys by name.",
-		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending + aboutPaymentFiles + aboutSystemAccount,
-		Example: "  lp2pnode send alice 100\n  lp2pnode send alice 5 --node-key\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'\n  lp2pnode send --list payouts.csv --out payouts.jsonl",
+		Use:   "send TO AMOUNT",
+		Short: "Send coins to an address, or to one of your keys by name.",
+		Long:  "Send coins to an address, or to one of your keys by name." + aboutSending + aboutResumingPayments + aboutPaymentFiles + aboutSystemAccount,
+		Example: "  lp2pnode send alice 100\n  lp2pnode send alice 5 --node-key\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'\n" +
+			"  lp2pnode send alice 5 --confirmations 12 --timeout 1h\n  lp2pnode send --list payouts.csv --out payouts.jsonl",
 	}
-	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
+	p := &sendCommand{}
+	cmd.Flags().StringVar(&p.text, "text", "", "Attach this public `TEXT` to the payment.")
+	cmd.Flags().StringVar(&p.resume, "resume", "", "Resume your interrupted or dropped payment with this `ID`, instead of making a new one.")
 	cmd.Flags().Bool("node-key", false, "Pay with the key of the node on this machine, which receives its rewards by default.")
-	file := addFileFlags(cmd)
+	p.waits.add(cmd)
+	p.file.add(cmd)
+	cmd.Args = p.checkArgs
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
-		if cmd.Flags().Changed("list") {
-			return file.signList(ctx, s)
-		}
-		to, err := s.keys.address(args[0])
-		if err != nil {
-			return err
-		}
-		amount, err := parseUnits(args[1])
-		if err != nil {
-			return usagef("AMOUNT: %w", err)
-		}
-		if err := payee.Check(to); err != nil && amount > 0 {
+		s.isPayer = true
+		s.confirmations = p.waits.confirmations
+		return withTimeout(ctx, p.waits.timeout, func(ctx context.Context) error { return p.run(ctx, s, args) })
+	})
+}
+
+// sendCommand is the send command, with its own flags.
+type sendCommand struct {
+	text, resume string
+	waits        waitFlags
+	file         fileFlags
+}
+
+func (p *sendCommand) checkArgs(cmd *cobra.Command, args []string) error {
+	if err := cmp.Or(p.file.check(cmd, args), p.waits.check(cmd)); err != nil {
+		return err
+	}
+	has := cmd.Flags().Changed
+	switch {
+	case has("resume") && p.resume == "":
+		return usagef("--resume: want the ID of a payment, got nothing")
+	case has("resume") && (len(args) > 0 || has("text") || has("out")):
+		return usagef("--resume makes no new payment: leave out TO, AMOUNT, --text and --out")
+	case has("resume"), has("list"):
+		return nil
+	}
+	return matchUsageLine(cmd, args)
+}
+
+func (p *sendCommand) run(ctx context.Context, s *sender, args []string) error {
+	if p.resume != "" {
+		return s.continueSent(ctx, p.resume, "")
+	}
+	if p.file.list != "" {
+		return p.file.signList(ctx, s)
+	}
+	to, err := s.keys.address(args[0])
+	if err != nil {
+		return err
+	}
+	amount, err := parseUnits(args[1])
+	if err != nil {
+		return usagef("AMOUNT: %w", err)
+	}
+	t := chain.Transaction{To: to, Amount: amount, Data: p.text}
+	if p.file.out != "" {
+		if err := paymentlist.CheckReceiver(to); err != nil {
 			return asUsage(err)
 		}
-		t := chain.Transaction{To: to, Amount: amount, Data: *data}
-		if file.out != "" {
-			if err := paymentfile.Check(t); err != nil {
-				return asUsage(err)
-			}
-			return file.sign(ctx, s, t)
+		return p.file.sign(ctx, s, []paymentlist.Payment{{Transaction: t}})
+	}
+	if err := payee.Check(to); err != nil && amount > 0 {
+		return asUsage(err)
+	}
+	if to == chain.SystemAddress {
+		return s.showConfirmed(ctx)(s.sendToSystemAccount(ctx, t))
+	}
+	return s.showConfirmed(ctx)(s.send(ctx, t))
+}
+
+// showConfirmed returns a showSent that first waits for the confirmations of --confirmations.
+func (s *sender) showConfirmed(ctx context.Context) func(*sent, error) error {
+	return func(tx *sent, err error) error {
+		if err == nil {
+			err = s.awaitConfirmations(ctx, tx)
 		}
-		if to == chain.SystemAddress {
-			return c.showSent(s.sendToSystemAccount(ctx, t))
-		}
-		return c.showSent(s.send(ctx, t))
-	})
+		return s.keys.showSent(tx, err)
+	}
 }
 
 // parseUnits reads an amount.
@@ -93,6 +147,10 @@ type sender struct {
 	isService    bool   // it runs unattended, so it asks no question about stranded payments
 	asNode       bool   // without --key, the node's own key signs
 	useNodeKey   bool   // --node-key
+	isPayer      bool   // the command is send
+
+	confirmations uint64                // --confirmations, or 0
+	listed        []paymentlist.Payment // that the command signs into a file
 
 	planned       int  // transactions of a job that sends in several calls
 	budgetChecked bool // by warnOfBudget
@@ -116,8 +174,9 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if s.useNodeKey && s.keyName != "" {
 			return usagef("--key and --node-key do not go together: leave out one of them")
 		}
-		if cmd.Name() == "send" && cmd.Flags().Changed("out") && c.options.values["api"].text == "off" {
-			return run(ctx, s, args) // It signs without a node.
+		signsFile := cmd.Name() == "send" && cmd.Flags().Changed("out")
+		if signsFile && c.options.values["api"].text == "off" {
+			return run(ctx, s, args)
 		}
 		if s.node, err = c.options.client(ctx); err != nil {
 			return err
@@ -211,7 +270,27 @@ func (s *sender) advisedCommands() gapadvice.Commands {
 	if s.useNodeKey { // An imported copy of that key may have another outbox.
 		commands.ResumeFlags = " --wait" + s.keys.nodeKeyFlags(s.key.dataDir)
 	}
+	if s.isPayer {
+		return commands.ForPayment()
+	}
 	return commands
+}
+
+// withAdvice returns a context in which a client.Sender advises the commands of advisedCommands.
+func (s *sender) withAdvice(ctx context.Context) context.Context {
+	return sendhook.WithCommands(ctx, s.advisedCommands())
+}
+
+// parseFee returns the fee of --fee, or nil without that flag.
+func (s *sender) parseFee() (*uint64, error) {
+	if s.fee == "" {
+		return nil, nil
+	}
+	fee, err := parseUnits(s.fee)
+	if err != nil {
+		return nil, usagef("--fee: %w", err)
+	}
+	return &fee, nil
 }
 
 // prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.
@@ -219,8 +298,12 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if !utf8.ValidString(t.Data) {
 		return usagef("want text in UTF-8, got %.60q", t.Data)
 	}
-	if t.Fee, err = parseUnits(cmp.Or(s.fee, "0")); err != nil {
-		return usagef("--fee: %w", err)
+	fee, err := s.parseFee()
+	if err != nil {
+		return err
+	}
+	if fee != nil {
+		t.Fee = *fee
 	}
 	if err := s.loadKey(ctx, t); err != nil {
 		return s.nothingSent(ctx, err)
@@ -233,19 +316,17 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 		return err
 	}
 	s.name = s.surveyed.account.Organisation
-	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules, KeepStranded: !mayRelease}
-	if s.fee != "" {
-		cfg.Fee = new(t.Fee)
-	}
+	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules, Fee: fee, KeepStranded: !mayRelease}
 	s.library, err = client.NewSenderWithSigner(s.node, s.key.signer, cfg)
 	return err
 }
 
 // outboxDir returns the directory for transactions that are on their way, or "". It is beside the
 // user's keys, or in the user's cache if those are read-only. Orders of a node's key need none, unless
-// that key is in ssh-agent.
+// that key is in ssh-agent, or has signed a file whose nonces are reserved there.
 func (s *sender) outboxDir() string {
-	if s.asNode && s.keyName == "" && !s.key.inAgent {
+	isOrderOfNode := s.asNode && s.keyName == "" && !s.key.inAgent
+	if isOrderOfNode && !job.HasOpenFile(s.keys.outboxParent(s.key), s.key.Address()) {
 		return ""
 	}
 	dir, err := job.OutboxDir(s.keys.outboxParent(s.key))
@@ -286,7 +367,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.survey(ctx, entry.Address); err != nil {
 		return err
 	}
-	if err := s.checkReceiver(ctx, t); err != nil {
+	if err := s.checkReceivers(ctx, t); err != nil {
 		return err
 	}
 	s.key, err = s.keys.open(ctx, entry)
@@ -305,32 +386,7 @@ func (s *sender) loadNodeKey(ctx context.Context, t *chain.Transaction) (err err
 	if err := s.survey(ctx, s.key.Address()); err != nil {
 		return err
 	}
-	return s.checkReceiver(ctx, t)
-}
-
-// checkReceiver asks whether to pay an address that is new to the chain and to the user. An
-// address has no checksum, so it may be mistyped. Without a terminal it only prints a warning.
-func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error {
-	if t.To == "" || t.To == chain.SystemAddress {
-		return nil
-	}
-	if _, isOwn := s.keys.find(t.To); isOwn || s.keys.env.ownsAddress(t.To, s.keys.usualDir()) {
-		return nil
-	}
-	account, err := s.node.Account(ctx, t.To)
-	if err != nil || account.Balance > 0 || account.NextNonce > 0 {
-		return err
-	}
-	c := s.keys.cli
-	if !c.canAsk() {
-		fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(t.To))
-		return nil
-	}
-	yes, err := c.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "coin")))
-	if err == nil && !yes {
-		err = errors.New("nothing was sent")
-	}
-	return err
+	return s.checkReceivers(ctx, t)
 }
 
 // brokenRule returns the rule that the node or the client found broken, or the zero RuleError.
@@ -381,6 +437,8 @@ type sent struct {
 	State       client.SendState   `json:"state"`
 	Reused      bool               `json:"reused,omitempty"`
 
+	Confirmations uint64 `json:"confirmations,omitempty"` // with --confirmations
+
 	Organisation string `json:"organisation,omitempty"` // of the sender
 }
 
@@ -401,11 +459,26 @@ func printSent(out *printer, tx *sent) {
 	} else {
 		printTransaction(out, t, tx.Organisation, tx.Organisation != "")
 	}
-	if tx.State == client.SendPending {
-		out.row("state", "pending: the node has it, but it is not recorded yet")
-	} else {
-		out.row("state", tx.State)
+	out.row("state", sentStateText(tx))
+}
+
+// sentStateText calls a payment settled where a record is recorded.
+func sentStateText(tx *sent) string {
+	done := "settled"
+	if to := tx.Transaction.To; to == "" || to == chain.SystemAddress {
+		done = string(client.SendRecorded)
 	}
+	switch {
+	case tx.State == client.SendPending && tx.Confirmations > 0:
+		return fmt.Sprintf("in a block with %s, but not %s yet", count(tx.Confirmations, "confirmation"), done)
+	case tx.State == client.SendPending:
+		return fmt.Sprintf("pending: the node has it, but it is not %s yet", done)
+	case tx.State == client.SendRecorded && tx.Confirmations > 0:
+		return fmt.Sprintf("%s, with %s", done, count(tx.Confirmations, "confirmation"))
+	case tx.State == client.SendRecorded:
+		return done
+	}
+	return string(tx.State)
 }
 
 // showSent prints a transaction, and on a terminal the next command.

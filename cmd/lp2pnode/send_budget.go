@@ -50,6 +50,11 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 	if pool, err := s.node.Pool(ctx, 0, 0); err == nil && pool.MinFee > 0 {
 		return // the transactions will pay a fee
 	}
+	if s.isPayer && !organisations {
+		fmt.Fprintf(s.keys.err, "warning: without a fee, %s will wait about %s for space in blocks: to avoid that, pay a fee with --fee 1\n",
+			count(total, "payment"), durationText(wait))
+		return
+	}
 	s.printBudgetWait(budget, wait, total, txs[0].Data)
 }
 

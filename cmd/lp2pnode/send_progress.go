@@ -10,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // briefWait is how long a command without --wait goes on while nothing changes.
@@ -35,7 +34,7 @@ type sendProgress struct {
 
 // watch runs a call of client.Sender with the options of the command, and shows its progress.
 func (s *sender) watch(ctx context.Context, total int, call func(context.Context, client.SendOptions) ([]client.Sent, error)) ([]client.Sent, error) {
-	ctx, stop := context.WithCancelCause(sendhook.WithCommands(ctx, s.advisedCommands()))
+	ctx, stop := context.WithCancelCause(s.withAdvice(ctx))
 	defer stop(nil)
 	view := &sendProgress{waiter: newWaiter(s.keys.cli, s.node, chain.Hash{}), total: total, verbose: s.wait, changed: time.Now(), noted: time.Now()}
 	view.final, view.line.task = len(s.rules.Params.Validators) > 0, "recording"
@@ -44,7 +43,7 @@ func (s *sender) watch(ctx context.Context, total int, call func(context.Context
 		view.askedVote = time.Now()
 	}
 	defer view.line.end()
-	waits := s.wait || s.waitBriefly && view.final && 3*s.rules.Params.BlockInterval() <= briefWait
+	waits := s.wait && s.settlesFirst() || s.waitBriefly && view.final && 3*s.rules.Params.BlockInterval() <= briefWait
 	results, err := call(ctx, client.SendOptions{Once: s.once, NoWait: !waits, Progress: func(p client.SendProgress) {
 		if err := view.update(ctx, p); err != nil && !s.wait {
 			stop(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-var advisedRecord = regexp.MustCompile(`lp2pnode (record [^,;\n]*)`)
+var advisedCommand = regexp.MustCompile(`lp2pnode ((?:record|send) [^,;\n]*)`)
 
 // strand makes payments with the texts pay-0, pay-1 and so on, and has the node drop all but the last. It returns their ids.
 func (p *payer) strand(payments int) (ids []string) {
@@ -57,7 +57,7 @@ func TestAdviceAboutAStrandedPaymentPaysEverybodyOnce(t *testing.T) {
 			line := strings.NewReplacer("SHOP", string(p.rich()), "STRANDED", ids[2]).Replace(line)
 			for _, dropped := range ids[:2] {
 				_, printed := p.run(t.Context(), line)
-				advice := advisedRecord.FindStringSubmatch(printed)
+				advice := advisedCommand.FindStringSubmatch(printed)
 				if advice == nil || !strings.Contains(advice[1], "--resume "+dropped) {
 					t.Fatalf("want the advice to resume %s, got:\n%s", dropped, printed)
 				}
@@ -104,14 +104,14 @@ func TestAdviceAboutAForgottenPaymentSaysThatTheFillerForfeitsIt(t *testing.T) {
 	ids := p.strand(2)
 	p.restart()
 	send := "send " + string(p.rich()) + " 1"
-	p.refuse(send, exitFailure, "record --resume "+ids[0]) // The outbox still has it.
+	p.refuse(send, exitFailure, "send --resume "+ids[0]) // The outbox still has it.
 	outboxes, err := filepath.Glob(filepath.Join(strings.TrimPrefix(p.env[1], "LP2P_DATA_DIR="), "outbox*"))
 	p.check(err)
 	p.check(os.RemoveAll(outboxes[0]))
 	filler := "record --text nonce-0 --key " + string(p.address)
 	for _, line := range []string{send, "pool", "tx " + ids[1]} {
 		_, printed := p.run(t.Context(), line)
-		if !strings.Contains(printed, "filling the gap forfeits that payment") || !strings.HasPrefix(advisedRecord.FindString(printed), "lp2pnode "+filler) {
+		if !strings.Contains(printed, "filling the gap forfeits that payment") || !strings.HasPrefix(advisedCommand.FindString(printed), "lp2pnode "+filler) {
 			t.Errorf("%s: got:\n%s", line, printed)
 		}
 	}
@@ -138,7 +138,7 @@ func TestOnlyTheAdvisedTextReleasesAPaymentWithoutATerminal(t *testing.T) {
 		"record " + fresh + " --lines --receipt " + filepath.Join(receipts, "log"), "send " + string(p.rich()) + " 0",
 	} {
 		status, printed := p.run(t.Context(), line)
-		if status != exitFailure || strings.Count(printed, "record --resume "+ids[0]) != 1 || p.node.Ledger().Pool().Len() != 1 {
+		if status != exitFailure || strings.Count(printed, " --resume "+ids[0]) != 1 || p.node.Ledger().Pool().Len() != 1 {
 			t.Errorf("%s: want one refusal, got the status %d and %d pending transactions:\n%s", line, status, p.node.Ledger().Pool().Len(), printed)
 		}
 	}

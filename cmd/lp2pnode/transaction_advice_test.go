@@ -38,7 +38,7 @@ type payer struct {
 var (
 	richSeed = bytes.Repeat([]byte{7}, 32)
 	hexID    = regexp.MustCompile(`[0-9a-f]{64}`)
-	advised  = regexp.MustCompile(`lp2pnode (record --resume [^,\n]*)`)
+	advised  = regexp.MustCompile(`lp2pnode ((?:record|send) --resume [^,\n]*)`)
 )
 
 func newPayer(t *testing.T, change ...func(*node.Config)) *payer {
@@ -320,7 +320,7 @@ func TestResumedRecordWarnsOfThePaymentThatItDisplaces(t *testing.T) {
 	p.expire()
 	later := hexID.FindString(p.succeed("send " + string(p.rich()) + " 7"))
 	printed := p.succeed("record --wait=false --resume " + dropped)
-	if !strings.Contains(printed, "warning: the pending transaction "+later) || !strings.Contains(printed, "record --resume "+later) {
+	if !strings.Contains(printed, "warning: the pending transaction "+later) || !strings.Contains(printed, "send --resume "+later) {
 		t.Errorf("want a warning that names the payment's resume, got:\n%s", printed)
 	}
 	if printed := p.succeed("record --wait=false --resume " + dropped); strings.Contains(printed, later) {
@@ -403,7 +403,7 @@ func TestAdvisedResumeHasTheFlagsOfItsCommand(t *testing.T) {
 		}
 		address := strings.TrimPrefix(p.env[0], "LP2P_API=")
 		_, printed := p.run(t.Context(), strings.Replace(line, "ID", id, 1)+" --api "+address)
-		want := fmt.Sprintf("record --resume %s --wait --key %s --api %s", id, p.address, shellQuote(address))
+		want := fmt.Sprintf(" --resume %s --wait --key %s --api %s", id, p.address, shellQuote(address))
 		if !strings.Contains(printed, want) {
 			t.Errorf("%s: want %q, got:\n%s", line, want, printed)
 		}

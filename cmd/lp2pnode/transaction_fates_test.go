@@ -286,7 +286,7 @@ func (u *adviceTaker) advance() {
 
 var (
 	fillsGap  = regexp.MustCompile(`lp2pnode (record --text nonce-\d+ --key \w+)`)
-	closesGap = regexp.MustCompile(`lp2pnode (record --resume [^,]*), which completes the dropped transaction`)
+	closesGap = regexp.MustCompile(`lp2pnode ((?:record|send) --resume [^,]*), which completes the dropped transaction`)
 	ownText   = regexp.MustCompile(`which (records|pays .* with the text) "mine"`)
 )
 

@@ -19,7 +19,17 @@ func Filler(nonce uint64) string { return fmt.Sprint(fillerPrefix, nonce) }
 func IsFiller(text string) bool { return strings.HasPrefix(text, fillerPrefix) }
 
 // Commands has what follows the arguments of the advised commands, such as " --key alice".
-type Commands struct{ ResumeFlags, FillFlags string }
+type Commands struct {
+	ResumeFlags, FillFlags string
+
+	isForPayment bool
+}
+
+// ForPayment returns the commands for somebody who pays. Both commands that resume do the same, but a payer knows send.
+func (c Commands) ForPayment() Commands {
+	c.isForPayment = true
+	return c
+}
 
 // ForKey returns the commands that name only a key.
 func ForKey(key chain.Address) Commands {
@@ -28,7 +38,12 @@ func ForKey(key chain.Address) Commands {
 }
 
 // Resume returns the command that resumes a transaction. id is the argument of --resume.
-func (c Commands) Resume(id string) string { return "lp2pnode record --resume " + id + c.ResumeFlags }
+func (c Commands) Resume(id string) string {
+	if c.isForPayment {
+		return "lp2pnode send --resume " + id + c.ResumeFlags
+	}
+	return "lp2pnode record --resume " + id + c.ResumeFlags
+}
 
 // Advise says how to fill the gap at a nonce. dropped is the transaction that had the nonce, or zero if that is not known.
 //

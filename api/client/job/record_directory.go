@@ -203,7 +203,8 @@ func (d *directory) sendChunk(ctx context.Context, chunk []*item) error {
 		err = nil // each has its own
 	}
 	for i, sent := range results {
-		isKeyHeldUp := client.CodeOf(sent.Err) == client.CodeReleasesPayments // Every further file would be refused too.
+		code := client.CodeOf(sent.Err)
+		isKeyHeldUp := code == client.CodeReleasesPayments || code == client.CodeReserved // Every further file would be refused too.
 		if sent.State == client.SendRefused && isKeyHeldUp {
 			err = cmp.Or(err, sent.Err)
 			continue

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
@@ -62,18 +65,7 @@ func sendOne(ctx context.Context, s Sender, opts client.SendOptions, t chain.Tra
 // The directory is in dataDir, or in the user's cache if that is read-only. An empty dataDir means
 // the variable LP2P_DATA_DIR, or else the command's default.
 func OutboxDir(dataDir string) (string, error) {
-	name := "outbox"
-	if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
-		name += "-" + strconv.Itoa(uid)
-	}
-	var dirs []string
-	if dataDir = cmp.Or(dataDir, os.Getenv("LP2P_DATA_DIR"), userdir.Data(os.Getenv)); dataDir != "" {
-		dirs = append(dirs, filepath.Join(dataDir, name))
-	}
-	cache, noCache := os.UserCacheDir()
-	if noCache == nil {
-		dirs = append(dirs, filepath.Join(cache, "lp2pnode", name))
-	}
+	dirs, noCache := outboxDirs(dataDir)
 	var first error
 	for _, dir := range dirs {
 		err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600))
@@ -83,4 +75,30 @@ func OutboxDir(dataDir string) (string, error) {
 		first = cmp.Or(first, fmt.Errorf("cannot write to %s: %w", dir, err))
 	}
 	return "", cmp.Or(first, noCache)
+}
+
+// HasOpenFile reports whether the directory of OutboxDir reserves nonces of a key for a file of [client.Sender.SignFile], on
+// any chain. It creates nothing.
+func HasOpenFile(dataDir string, key chain.Address) bool {
+	dirs, _ := outboxDirs(dataDir)
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		found, _ := fs.Glob(os.DirFS(dir), "*-"+string(key)+"/*"+outbox.ReservationSuffix)
+		return len(found) > 0
+	})
+}
+
+// outboxDirs returns the directories that OutboxDir tries, and why the user's cache is not among them.
+func outboxDirs(dataDir string) (dirs []string, noCache error) {
+	name := "outbox"
+	if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
+		name += "-" + strconv.Itoa(uid)
+	}
+	if dataDir = cmp.Or(dataDir, os.Getenv("LP2P_DATA_DIR"), userdir.Data(os.Getenv)); dataDir != "" {
+		dirs = append(dirs, filepath.Join(dataDir, name))
+	}
+	cache, noCache := os.UserCacheDir()
+	if noCache == nil {
+		dirs = append(dirs, filepath.Join(cache, "lp2pnode", name))
+	}
+	return dirs, noCache
 }

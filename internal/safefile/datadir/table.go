@@ -79,7 +79,7 @@ var Table = []Entry{
 	{SettingsName, OfNode, InNightlyJob, "The node's settings, if you have written any."},
 	{"log-keys", OfNode, InNoBackup, "The keys of the logs that you publish for witnesses."},
 	{"serve", OfNode, InNoBackup, "A gateway's journal and `tsa.pem`."},
-	{"outbox*", OfNode, InNoBackup, "The records that are on their way."},
+	{"outbox*", OfNode, InNoBackup, "The transactions that are on their way, and the nonces that files of payments reserve."},
 	{"node.json", OfNode, InNoBackup, "The process that uses the directory, and the address of its API."},
 	{"LOCK", OfNode, InNoBackup, "The lock of the directory."},
 

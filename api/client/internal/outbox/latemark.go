@@ -143,5 +143,6 @@ func (s markSave) removeBatches() error {
 		return err
 	}
 	defer o.Unlock()
+	o.removeReservations(o.stored.Nonce)
 	return o.removeBatches(o.stored.keeps)
 }
