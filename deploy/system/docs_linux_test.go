@@ -47,7 +47,7 @@ func TestEachPageWithACommandIsFollowed(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	followed := slices.Concat(slices.Concat(readings...), firstHour, procedures, toolPages, []string{developPage, httpAPIPage, applicationsPage, "docs/gateway.md"}) // TestManualRecordsAnItem has the last
+	followed := slices.Concat(slices.Concat(readings...), firstHour, procedures, toolPages, []string{paymentsPage, developPage, httpAPIPage, applicationsPage, "docs/gateway.md"}) // TestManualRecordsAnItem has the last
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
 		var inSections []documentedCommand
