@@ -27,6 +27,7 @@ func TestNodeWithoutItsPinShowsBlocksButConfirmsNothing(t *testing.T) {
 	id := chain.Hash{1}.String()
 	for path, isAnswered := range map[string]bool{
 		"/v1/status": true, "/v1/peers": true, "/v1/blocks": true, "/v1/blocks/3": true, "/v1/headers": true, "/v1/forks": true, "/v1/reorgs": true,
+		"/v1/reverted": true, "/v1/accounts/" + string(testAddress) + "/pending": false,
 		"/v1/accounts/" + string(testAddress): false, "/v1/accounts/" + string(testAddress) + "/history": false, "/v1/pool": false,
 		"/v1/transactions/" + id: false, "/v1/transactions/" + id + "/receipt": false, "/v1/records": false,
 	} {

@@ -124,7 +124,7 @@ func TestTransactionHasOneState(t *testing.T) {
 		t.Errorf("behind a gap: %+v", s)
 	}
 	account, err := c.Account(t.Context(), rich)
-	if want := (client.Account{Address: rich, Balance: 50, Nonce: 0, NextNonce: 1, Pending: 2}); err != nil || *account != want {
+	if want := (client.Account{Address: rich, Balance: 50, Nonce: 0, NextNonce: 1, Pending: 2, PendingDebit: 16}); err != nil || *account != want {
 		t.Errorf("want %+v, got %+v, %v", want, account, err)
 	}
 	b := n.mine(t, rich)

@@ -29,6 +29,9 @@ balance is missing, unless no node is running and you have not passed --api.`,
 			fmt.Fprintln(k.err, k.noKey(""))
 		}
 		coins, missing := k.askBalances(ctx, entries)
+		if len(entries) == 0 && coins.balances[coins.nodeKey] == 0 {
+			k.settings.warnings.discard() // The state of the node matters only if the list has balances.
+		}
 		listed := make([]listedKey, len(entries))
 		for i, e := range entries {
 			listed[i].Entry = e

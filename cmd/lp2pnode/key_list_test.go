@@ -76,7 +76,7 @@ func TestKeyListReportsAMalformedAddress(t *testing.T) {
 func TestKeyListShowsTheCoinsOfTheNodeKeyOutsideItsJSON(t *testing.T) {
 	setBalancesTimeout(t, time.Minute)
 	d := newDeskWithOwnKey(t, func(p *chain.Params, _ chain.Address) { p.Consensus = "pow" })
-	d.want("key list", exitSuccess, "^there is no key[^\n]*\n(warning[^\n]*\n)?$")
+	d.want("key list", exitSuccess, "^there is no key[^\n]*\n$")
 	d.mine(3)
 	coins := "The node key " + d.node.ID() + " has 150 coins.\n.*lp2pnode send TO AMOUNT --node-key"
 	d.want("key list", exitSuccess, "there is no key.*"+coins)
