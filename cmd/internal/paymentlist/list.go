@@ -88,10 +88,15 @@ func (r row) field(column int) string {
 
 // readRows splits a text. No receiver, amount or name of a column has a separator, so the first one in the text is that of the file.
 func readRows(text []byte) (rows []row, _ error) {
+	if !bytes.Contains(text, []byte("\n")) { // Excel's format for the Macintosh ends its lines with a carriage return.
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
 	records := csv.NewReader(bytes.NewReader(text))
 	records.FieldsPerRecord = -1
 	if i := bytes.IndexAny(text, ",;\t"); i >= 0 {
 		records.Comma = rune(text[i])
+		// A space after the first separator belongs to each. With tabs, the option would swallow empty fields too.
+		records.TrimLeadingSpace = text[i] != '\t' && bytes.HasPrefix(text[i+1:], []byte(" "))
 	}
 	for {
 		start := records.InputOffset()
@@ -138,8 +143,12 @@ func (r *reader) payment(row row) (t chain.Transaction, err error) {
 	if receiver == "" || amount == "" {
 		return t, fmt.Errorf("want a receiver and an amount, got %.120q", row.fields)
 	}
-	if t.Amount, err = strconv.ParseUint(amount, 10, 64); err != nil || t.Amount > canonical.MaxInteger {
-		return t, fmt.Errorf("want an amount in whole coins that has only digits, up to %d, got %.60q", uint64(canonical.MaxInteger), amount)
+	t.Amount, err = strconv.ParseUint(amount, 10, 64)
+	if t.Amount > canonical.MaxInteger {
+		return t, fmt.Errorf("want an amount of at most %d, got %.60q", uint64(canonical.MaxInteger), amount)
+	}
+	if err != nil {
+		return t, fmt.Errorf("want an amount in whole coins with only digits, got %.60q", amount)
 	}
 	t.Data = row.field(r.columns.text)
 	if !utf8.ValidString(t.Data) {
