@@ -16,7 +16,7 @@ func newAccount(c *cli) *cobra.Command {
 	k := &keyring{cli: c, isKeyAnArgument: true}
 	cmd := c.withWide(&cobra.Command{
 		Use:   "account [ADDRESS]",
-		Short: "Show the balance or the payments of an account, by default your own.",
+		Short: "Show the balance or the payments of an account.",
 		Long: `Show an account's balance, and the nonce of its next transaction.
 
 ADDRESS may be abbreviated, or be the name of one of your keys. If you omit it, the command uses

@@ -32,8 +32,8 @@ func newKey(c *cli) *cobra.Command {
 	k := &keyring{cli: c, isKeyAnArgument: true}
 	return group(&cobra.Command{
 		Use:   "key",
-		Short: "Create, list, export and import the keys that sign your transactions.",
-		Long: `Create, list, export and import the keys that sign your transactions.
+		Short: "Create, list, export and import your signing keys.",
+		Long: `Create, list, export and import your signing keys.
 
 Each key has a public address, which appears in your records and can receive payments. Keys are
 stored as files under keys in the data directory, each encrypted with a passphrase, and are separate
