@@ -212,8 +212,9 @@ func TestNothingIsWrittenUnlessEachPaymentIsGood(t *testing.T) {
 	}
 	wantNoFile(t, s, cfg.Dir, "no payment")
 	wantNoFile(t, n.sender(client.SenderConfig{}), cfg.Dir, "cannot be reserved", good)
-	f := signFile(t, s, nextNonce, chain.Transaction{To: shop, Amount: 1001})
-	if !slices.Equal(f.Warnings, []string{"the file needs 1001 coins, and the key has only 1000 so far"}) {
+	pay(t, s, 1, "pending")
+	f := signFile(t, s, nextNonce, chain.Transaction{To: shop, Amount: 1000})
+	if !slices.Equal(f.Warnings, []string{"the file needs 1000 coins, and the key has only 999 that no pending transaction takes"}) {
 		t.Errorf("got the warnings %q", f.Warnings)
 	}
 	if _, err := s.SignFile(t.Context(), f.path, nextNonce, good); !errors.Is(err, fs.ErrExist) || len(reservationsIn(cfg.Dir)) != 1 {

@@ -123,8 +123,9 @@ func (d *driver) doubtsAboutFile(f *SignedFile) (doubts []string) {
 	case f.FirstNonce > next:
 		doubts = append(doubts, fmt.Sprintf("the key's next nonce is %d, so these payments wait until the nonces below %d are used", next, f.FirstNonce))
 	}
-	if cost := f.Total + f.Fees; d.account.Balance < cost {
-		doubts = append(doubts, fmt.Sprintf("the file needs %d coins, and the key has only %d so far", cost, d.account.Balance))
+	available := d.account.Balance - min(d.account.Balance, d.account.PendingDebit)
+	if cost := f.Total + f.Fees; available < cost {
+		doubts = append(doubts, fmt.Sprintf("the file needs %d coins, and the key has only %d that no pending transaction takes", cost, available))
 	}
 	return doubts
 }

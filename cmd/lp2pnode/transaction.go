@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/payments"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/gapadvice"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 )
 
@@ -67,11 +68,12 @@ what has become of it.`,
 		if err != nil {
 			return err
 		}
+		advised := gapadvice.Commands{ResumeFlags: " --wait" + c.nodeFlags()} // The node no longer has the transaction, so its key is not known.
 		withAdvice := func(err error) error {
 			if isRefused() {
 				return err
 			}
-			return fmt.Errorf("%w; to send it without the risk of a second copy, run %s, with --key or --node-key unless your default key has signed it", err, c.resumeCommandOf(id))
+			return fmt.Errorf("%w; to send it without the risk of a second copy, run %s, with --key or --node-key unless your default key has signed it", err, advised.Resume(id.String()))
 		}
 		var status *client.TxStatus
 		if confirmations > 0 {
@@ -88,6 +90,9 @@ what has become of it.`,
 			return err
 		}
 		report := newTxReport(ctx, node, status)
+		if report.Reverted != nil && report.Reverted.Amount > 0 {
+			advised = advised.ForPayment()
+		}
 		text := func(out *printer, r txReport) {
 			s := r.TxStatus
 			printTx(out, s, hasOrganisations(ctx, node))
@@ -96,7 +101,7 @@ what has become of it.`,
 			}
 			printTheft(ctx, out, node, s)
 			if isDropped := s.State == client.StateExpired || s.State == client.StateReplaced; isDropped && !isRefused() {
-				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key or --node-key unless your default key has signed it.\n\n    %s\n", printable(c.resumeCommandOf(id)))
+				out.printf("\nTo send it without the risk of a second copy, resume it. Add --key or --node-key unless your default key has signed it.\n\n    %s\n", printable(advised.Resume(id.String())))
 			}
 		}
 		if err := c.show(text)(report, nil); err != nil || report.State != client.StateUnknown {
@@ -150,11 +155,6 @@ func (c *cli) lostTransactionID(ctx context.Context, node *client.Client, text s
 		return chain.Hash{}, err
 	}
 	return parseID(id)
-}
-
-// resumeCommandOf is sender.resumeCommand for a transaction that the node no longer has, so that its key is not known.
-func (c *cli) resumeCommandOf(id chain.Hash) string {
-	return fmt.Sprintf("lp2pnode record --resume %s --wait%s", id, c.nodeFlags())
 }
 
 // parseWait reads --wait: a number of confirmations, or final.
