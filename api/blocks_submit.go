@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,11 +23,7 @@ const rulePolicy = "policy"
 
 // submitBlock hands a block to the node, and returns what became of it.
 func (h *handlers) submitBlock(ctx context.Context, in *input[canonicalJSON[block]]) (*output[client.SubmittedBlock], error) {
-	var b *chain.Block
-	raw, err := h.canonicalBody(ctx, in.Body, canonicalBlock)
-	if err == nil {
-		b, err = h.node.Network().SubmitBlock(ctx, raw)
-	}
+	b, err := h.submitAnyLayout(ctx, in.Body)
 	out, err := h.blockOutcome(b, err)
 	if err != nil || b == nil {
 		return ok(out), err
@@ -34,6 +31,24 @@ func (h *handlers) submitBlock(ctx context.Context, in *input[canonicalJSON[bloc
 	out.Height, out.Hash = b.Height, b.Hash
 	out.Best, err = h.node.Ledger().Store().OnBestChain(b.Cursor())
 	return ok(out), err
+}
+
+// submitAnyLayout is p2p.Network.SubmitBlock for a block in any JSON layout. It converts only a body that the decoder
+// refuses, because miners send canonical bytes, and all peers wait meanwhile.
+func (h *handlers) submitAnyLayout(ctx context.Context, body []byte) (*chain.Block, error) {
+	raw, err := h.canonicalBody(ctx, body, func(body []byte) ([]byte, error) { return bytes.TrimSpace(body), nil })
+	if err != nil {
+		return nil, err
+	}
+	b, err := h.node.Network().SubmitBlock(ctx, raw)
+	if b != nil { // It has been decoded, so any error is about the block and not about its layout.
+		return b, err
+	}
+	raw, err = canonicalBlock(body)
+	if err != nil {
+		return nil, err
+	}
+	return h.node.Network().SubmitBlock(ctx, raw)
 }
 
 // blockOutcome translates the result of p2p.Network.SubmitBlock. It returns an error only if the
