@@ -82,7 +82,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/accounts/{address}/pending", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/accounts/{address}/pending", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/blocks", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/miner/pause", "/v1/admin/miner/resume", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/lookup", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/predecessors", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/reverted", "/v1/sign-in", "/v1/status", "/v1/template",
@@ -340,6 +340,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"forgetPeers", "/v1/admin/peers?id=all", nil, 200},
 		{"forgetPeers", "/v1/admin/peers?id=somebody", nil, 422},
 		{"connectPeer", "/v1/admin/peers", []byte(`{"address":"no address"}`), 422},
+		{"mineBlocks", "/v1/admin/blocks", []byte(`{"count":1,"parent":"` + unknown + `"}`), 409},
 		{"pauseMiner", "/v1/admin/miner/pause", []byte("{}"), 409},
 		{"resumeMiner", "/v1/admin/miner/resume", []byte("{}"), 409},
 		{"bans", "/v1/admin/bans", nil, 200},

@@ -22,43 +22,58 @@ type templateInput struct {
 	Data  string        `query:"data" doc:"the miner's note, at most 256 bytes of UTF-8"`
 }
 
-// check returns a problem if no valid block could have these fields, or if nobody could own its reward.
-func (in *templateInput) check() error {
+// check returns a problem if no valid block could have these fields, or if nobody could own its reward. place is the part
+// of the request that has them.
+func (in *templateInput) check(place string) error {
 	if err := payee.Check(in.Miner); err != nil {
-		return newProblem(http.StatusUnprocessableEntity, "query.miner: %v", err)
+		return newProblem(http.StatusUnprocessableEntity, "%s.miner: %v", place, err)
 	}
 	if len(in.Data) > chain.MaxNoteBytes {
-		return newProblem(http.StatusUnprocessableEntity, "query.data: want a note of at most %d bytes, got %d", chain.MaxNoteBytes, len(in.Data))
+		return newProblem(http.StatusUnprocessableEntity, "%s.data: want a note of at most %d bytes, got %d", place, chain.MaxNoteBytes, len(in.Data))
 	}
 	if !utf8.ValidString(in.Data) {
-		return newProblem(http.StatusUnprocessableEntity, "query.data: want a note in UTF-8, got %.60q", in.Data)
+		return newProblem(http.StatusUnprocessableEntity, "%s.data: want a note in UTF-8, got %.60q", place, in.Data)
 	}
 	return nil
 }
 
 // template returns the next block without its nonce and hash, for a miner outside the node.
 func (h *handlers) template(_ context.Context, in *templateInput) (*output[canonicalJSON[block]], error) {
-	in.Miner = cmp.Or(in.Miner, h.node.MinerAddress())
-	if err := in.check(); err != nil {
+	if err := h.prepareTemplate(in, "query"); err != nil {
 		return nil, err
 	}
+	b, err := h.node.Ledger().ExternalTemplate(in.Miner, in.Data)
+	if err != nil {
+		return nil, templateProblem(err)
+	}
+	return ok(canonicalJSON[block](b.Raw())), nil
+}
+
+// prepareTemplate fills in the default miner, and returns a problem if the node must not make such a block now.
+func (h *handlers) prepareTemplate(in *templateInput, place string) error {
+	in.Miner = cmp.Or(in.Miner, h.node.MinerAddress())
+	if err := in.check(place); err != nil {
+		return err
+	}
 	if params := &h.node.Rules().Params; params.HasSchedule() {
-		return nil, newProblem(http.StatusConflict, "chain %q cannot be mined, because its validators take turns to sign the blocks; "+
+		return newProblem(http.StatusConflict, "chain %q cannot be mined, because its validators take turns to sign the blocks; "+
 			"use a chain with proof of work", params.ChainID)
 	}
 	if code, why := h.node.NoExternalMining(); why != "" {
-		return nil, noTemplate(code, why)
+		return noTemplate(code, why)
 	}
-	b, err := h.node.Ledger().ExternalTemplate(in.Miner, in.Data)
+	return nil
+}
+
+// templateProblem translates an error of ledger.ExternalTemplate.
+func templateProblem(err error) error {
 	switch {
 	case errors.Is(err, chain.ErrFuture):
-		return nil, noTemplate("future_tip", err.Error())
+		return noTemplate("future_tip", err.Error())
 	case errors.Is(err, chain.ErrInvalidState):
-		return nil, newProblem(http.StatusConflict, "%v; send coins away from that account, or mine for another one", err)
-	case err != nil:
-		return nil, err
+		return newProblem(http.StatusConflict, "%v; send coins away from that account, or mine for another one", err)
 	}
-	return ok(canonicalJSON[block](b.Raw())), nil
+	return err
 }
 
 // noTemplate is the problem of a node that must not produce blocks. Every cause can pass, except for the end of the ledger.

@@ -20,7 +20,7 @@ import (
 )
 
 // dialAsGuest connects a program that subscribes to the blocks with the defaults of GossipSub.
-func dialAsGuest(t *testing.T, n simulated) {
+func dialAsGuest(t *testing.T, n simulated) (blocks *pubsub.Subscription) {
 	t.Helper()
 	key, _, _ := crypto.GenerateEd25519Key(rand.Reader) // never fails
 	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Options: addMachine(t, n.lan).HostOptions()})
@@ -34,7 +34,7 @@ func dialAsGuest(t *testing.T, n simulated) {
 	}
 	topic, err := gossip.Join("blocks")
 	if err == nil {
-		_, err = topic.Subscribe()
+		blocks, err = topic.Subscribe()
 	}
 	info, badAddress := peer.AddrInfoFromString(n.Addrs()[0])
 	if err != nil || badAddress != nil {
@@ -42,6 +42,7 @@ func dialAsGuest(t *testing.T, n simulated) {
 	}
 	_ = h.Connect(t.Context(), *info) // A permissioned network refuses the connection.
 	time.Sleep(5 * time.Second)
+	return blocks
 }
 
 func TestNodeAdmitsGuestsOnlyIfEverybodyMayRead(t *testing.T) {
