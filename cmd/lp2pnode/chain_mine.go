@@ -28,7 +28,8 @@ unless you pass --max-hashrate. Without the node's API token, it mines an empty 
 
 The block does not reach the node until you pass it to lp2pnode chain submit. Do that at once,
 because the block ends up on a side branch if another miner extends the chain first. With --blocks,
-the command needs the token, and submits each block itself. --json then prints one block per line.
+the command needs the token, and submits each block itself, or at a difficulty of at most 1,000
+lets the node mine them. --json then prints one block per line.
 
 To cause a reorg, add --parent. The blocks are then empty, and begin after that older block. The node
 switches to them once they have more work than its chain, and the reverted transactions return to
@@ -73,12 +74,13 @@ its mempool. Only a development chain takes a branch that begins over 11 blocks 
 // mineCommand is one run of chain mine.
 type mineCommand struct {
 	*cli
-	node   *client.Client
-	status *client.Status // of node, at the start
-	payee  chain.Address  // "" leaves the choice to a node whose miner is off
-	text   string
-	cpu    *miner.CPU
-	bar    *progress
+	node     *client.Client
+	status   *client.Status // of node, at the start
+	payee    chain.Address  // "" leaves the choice to a node whose miner is off
+	text     string
+	cpu      *miner.CPU
+	hashrate float64 // the limit of cpu, or 0
+	bar      *progress
 }
 
 // prepareMining finds the node, and checks that its chain can be mined.
@@ -110,10 +112,11 @@ func (c *cli) prepareMining(ctx context.Context) (*mineCommand, error) {
 	}
 	return &mineCommand{
 		cli: c, node: node, status: status,
-		payee: cmp.Or(settings.MinerAddress, status.Miner),
-		text:  settings.BlockData,
-		cpu:   miner.NewCPU(settings.MinerThreads, hashrate),
-		bar:   c.progress("read headers"),
+		payee:    cmp.Or(settings.MinerAddress, status.Miner),
+		text:     settings.BlockData,
+		cpu:      miner.NewCPU(settings.MinerThreads, hashrate),
+		hashrate: hashrate,
+		bar:      c.progress("read headers"),
 	}, nil
 }
 
@@ -131,11 +134,18 @@ func (c *cli) miningHashrate(ctx context.Context, node *client.Client, status *c
 	return status.MaxHashrate, nil
 }
 
-// addBlocks mines and submits blocks, until so many have joined the best chain.
+// addBlocks adds blocks until so many have joined the best chain. Without a limit of the hash rate, the node mines as
+// many of them as it is willing to, and the command mines the rest.
 func (m *mineCommand) addBlocks(ctx context.Context, wanted uint64) error {
 	next, err := m.templates(ctx)
 	if err != nil {
 		return adviseSubmitter(ctx, m.node, err)
+	}
+	if m.hashrate == 0 {
+		wanted, err = singleblock.Demand(ctx, m.node, next, wanted, m.showBlocks)
+		if err != nil {
+			return err
+		}
 	}
 	for range wanted {
 		b, result, err := singleblock.Add(ctx, m.node, next, m.cpu, m.showAttempt)
@@ -180,11 +190,18 @@ func (m *mineCommand) showAdded(b *chain.Block, result *client.SubmittedBlock) e
 	if err := notStored(result); err != nil {
 		return err
 	}
+	return m.showBlocks(b)
+}
+
+// showBlocks prints blocks that the node has stored.
+func (m *mineCommand) showBlocks(blocks ...*chain.Block) error {
 	m.bar.end()
-	if m.json {
-		m.out.printf("%s\n", b.Raw())
-	} else {
-		m.out.printf("mined block %d with %s: %s\n", b.Height, count(b.TxCount, "transaction"), b.Hash.Short())
+	for _, b := range blocks {
+		if m.json {
+			m.out.printf("%s\n", b.Raw())
+		} else {
+			m.out.printf("mined block %d with %s: %s\n", b.Height, count(b.TxCount, "transaction"), b.Hash.Short())
+		}
 	}
 	return m.out.flush()
 }

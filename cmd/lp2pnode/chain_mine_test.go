@@ -264,6 +264,32 @@ func TestEphemeralNodeWithoutATokenSaysHowToGetOne(t *testing.T) {
 	u.run("", "token add app", exitFailure, "ephemeral")
 }
 
+func TestLostResponseAddsNoBlockTwiceButASecondRunAddsNewOnes(t *testing.T) {
+	var u *blockUser
+	var demands, submissions atomic.Int32
+	u = newBlockUser(t, nil, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/v1/blocks" {
+			submissions.Add(1)
+		}
+		if r.URL.Path != "/v1/admin/blocks" || demands.Add(1) > 1 {
+			return false
+		}
+		api.New(u.node, api.Config{Token: u.node.APIToken()}).ServeHTTP(httptest.NewRecorder(), r)
+		w.WriteHeader(http.StatusBadGateway)
+		return true
+	})
+	for _, height := range []uint64{5, 10} {
+		out := u.run("", "chain mine --blocks 5", exitSuccess, fmt.Sprint("mined block ", height))
+		if got := u.node.Ledger().Tip().Tip.Height; got != height || strings.Count(out, "\n") != 5 {
+			t.Errorf("want height %d and five lines, got %d and\n%s", height, got, out)
+		}
+	}
+	u.run("", "chain mine --blocks 2 --max-hashrate 1000000", exitSuccess, "mined block 12 ")
+	if demands.Load() != 3 || submissions.Load() != 2 {
+		t.Errorf("want one request for each run and its repetition, and submissions only under a limit, got %d and %d", demands.Load(), submissions.Load())
+	}
+}
+
 func TestOnlySubmittedBlocksNeedTheRecoveriesNamed(t *testing.T) {
 	recovery := chain.Hash{1}.String()
 	u := newBlockUser(t, nil, func(w http.ResponseWriter, _ *http.Request) bool {

@@ -1,4 +1,5 @@
-// Package singleblock mines blocks one at a time, on the tip of a node's chain or on an older block.
+// Package singleblock mines blocks one at a time, on the tip of a node's chain or on an older block, or lets the
+// node mine them if that is cheap.
 package singleblock
 
 import (
