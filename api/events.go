@@ -94,6 +94,7 @@ func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamRes
 	}
 	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
 	f.filter = client.EventFilter{Account: in.Account, Confirmations: in.Confirmations}
+	f.shared = &h.streamBlocks
 	p, isProblem := errors.AsType[*problem](err)
 	switch {
 	case lacksPin:
@@ -157,7 +158,8 @@ func unknownPosition(at chain.Cursor) *problem {
 
 // eventWriter sends events to one client. An error means that the client has left or is too slow.
 type eventWriter interface {
-	send(ctx context.Context, e client.Message) error
+	send(ctx context.Context, e client.Message) error // may keep the event until flush
+	flush() error
 	ping(ctx context.Context) error
 }
 
@@ -173,6 +175,9 @@ type follower struct {
 	peers   map[peer.ID]peerSummary // as last sent
 	final   uint64                  // height of the final block that was last sent
 	waiting bool                    // when the stream was opened, the node lacked its pin, or was behind and lacked the position
+
+	shared   *sharedBlocks // for a stream with a filter
+	caughtUp ledger.Ends   // of the chain for which such a stream has no more blocks, or zero
 }
 
 // peerSummary has the fields of a peer whose change is an event.
@@ -218,17 +223,19 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 				return nil
 			}
 		}
+		if len(events) > 0 && out.flush() != nil {
+			return nil
+		}
 		chainChanged, peersChanged := f.node.Ledger().Changed(), f.node.Network().Changed()
 		if !f.wants(client.EventPeer) {
 			peersChanged = nil
 		}
-		for f.readsBlocks() && memory.grow(ctx, blockCost(f.node)) != nil { // a stream has begun, so it waits
-			if ctx.Err() != nil {
-				return nil
-			}
-		}
 		var err error
-		if events, err = f.next(); err != nil {
+		events, err = f.next(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 		memory.shrink(2 * dataBytes(events)) // a writer copies the data
@@ -259,9 +266,14 @@ func (f *follower) startEvent() client.Message {
 	return e
 }
 
-// readsBlocks reports whether next may read a block.
-func (f *follower) readsBlocks() bool {
-	return f.wants(client.EventBlock) || f.wants(client.EventTransaction)
+// awaitMemory is reserve for a stream, which has begun and therefore waits until ctx ends.
+func awaitMemory(ctx context.Context, bytes int64) error {
+	for reserve(ctx, bytes) != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func dataBytes(events []client.Message) (size int64) {
@@ -273,12 +285,18 @@ func dataBytes(events []client.Message) (size int64) {
 
 // next returns the next events: some transactions and the block after them, or changes of peers.
 // It returns none if the client has seen everything.
-func (f *follower) next() (events []client.Message, err error) {
+func (f *follower) next(ctx context.Context) (events []client.Message, err error) {
+	// The stream of an account mostly needs little memory, and reserves more only where it does.
+	if f.filter.Account == "" && (f.wants(client.EventBlock) || f.wants(client.EventTransaction)) {
+		if err := awaitMemory(ctx, blockCost(f.node)); err != nil {
+			return nil, err
+		}
+	}
 	if f.wants(client.EventTransaction) {
-		events, err = f.transactionEvents()
+		events, err = f.transactionEvents(ctx)
 	}
 	if err == nil && f.wants(client.EventBlock) {
-		events, err = f.blockEvents(events)
+		events, err = f.blockEvents(ctx, events)
 	}
 	if err != nil || len(events) > 0 {
 		return events, err
@@ -295,35 +313,49 @@ func (f *follower) next() (events []client.Message, err error) {
 }
 
 // blockEvents appends the next new or reverted block to events.
-func (f *follower) blockEvents(events []client.Message) ([]client.Message, error) {
-	steps, err := f.nextStep()
-	if err != nil {
-		return nil, err
+func (f *follower) blockEvents(ctx context.Context, events []client.Message) ([]client.Message, error) {
+	if f.filter != (client.EventFilter{}) {
+		return f.filteredBlockEvents(ctx, events)
 	}
-	for _, step := range steps {
-		e := client.Message{Event: client.EventBlock, Data: f.dataOf(step)}
-		f.at = step.Block.Cursor()
-		if step.Revert {
-			e.Event = client.EventRevert
-			f.at = chain.Cursor{Height: step.Block.Height - 1, Hash: step.Block.PrevHash}
-		}
-		e.ID = client.EventID(f.at)
-		listed := slices.DeleteFunc(step.Block.Transactions, func(tx *chain.Transaction) bool { return !f.concerns(tx) })
-		if names, err := namesOf(f.node, listed...); err != nil {
+	steps, _, err := f.node.Ledger().Since(f.at, 1) // a block may have 8 MiB
+	switch {
+	case err != nil || len(steps) == 0:
+		return events, err
+	case steps[0].Revert:
+		return f.appendBlock(events, steps[0].Block, client.EventRevert)
+	}
+	return f.appendBlock(events, steps[0].Block, client.EventBlock)
+}
+
+// appendBlock appends the events that add or revert a block, and moves the position. In the stream of an account, b has only
+// that account's transactions.
+func (f *follower) appendBlock(events []client.Message, b *chain.Block, kind client.EventKind) ([]client.Message, error) {
+	e := client.Message{Event: kind, Data: b.Raw()}
+	if f.filter.Account != "" {
+		e = newEvent(kind, client.NewAccountBlock(b, f.filter.Account))
+	} else if kind == client.EventRevert || f.headers {
+		e.Data = b.Header.Canonical()
+	}
+	f.at = chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}
+	if kind == client.EventBlock {
+		f.at = b.Cursor()
+		names, err := namesOf(f.node, b.Transactions...)
+		if err != nil {
 			return nil, err
-		} else if len(names) > 0 && !step.Revert {
+		}
+		if len(names) > 0 {
 			events = append(events, newEvent("names", names))
 		}
-		events = append(events, e)
 	}
-	return events, nil
+	e.ID = client.EventID(f.at)
+	return append(events, e), nil
 }
 
 // transactionEvents returns the next transactions of the mempool that concern the client, or none if it has seen them all.
-func (f *follower) transactionEvents() ([]client.Message, error) {
+func (f *follower) transactionEvents(ctx context.Context) ([]client.Message, error) {
 	for {
 		before := f.pool
-		events, err := f.scanPool()
+		events, err := f.scanPool(ctx)
 		if err != nil || len(events) > 0 || f.pool == before {
 			return events, err
 		}
@@ -331,7 +363,7 @@ func (f *follower) transactionEvents() ([]client.Message, error) {
 }
 
 // scanPool returns the events for a limited part of the mempool's log, all of which may concern other accounts.
-func (f *follower) scanPool() (events []client.Message, err error) {
+func (f *follower) scanPool(ctx context.Context) (events []client.Message, err error) {
 	ids, last := f.node.Ledger().Pool().AddedSince(f.pool, maxTransactions)
 	f.pool = last
 	for i, id := range ids {
@@ -339,8 +371,15 @@ func (f *follower) scanPool() (events []client.Message, err error) {
 			f.pool -= uint64(len(ids) - i)
 			break
 		}
+		e, isPending := f.node.Ledger().Pool().Get(id)
+		if isPending && !f.concerns(e.Transaction) {
+			continue
+		}
+		if err := awaitMemory(ctx, blockCost(f.node)); err != nil {
+			return nil, err
+		}
 		var tx *chain.Transaction
-		if e, ok := f.node.Ledger().Pool().Get(id); ok {
+		if isPending {
 			tx = e.Transaction
 		} else if s, err := f.node.Ledger().Transactions().Status(id); err != nil {
 			return nil, err
@@ -416,13 +455,14 @@ func (w sseWriter) send(_ context.Context, e client.Message) error {
 	if e.Data != nil {
 		b = fmt.Appendf(b, "data: %s\n", e.Data)
 	}
-	return w.write(append(b, '\n'))
+	_, err := w.Write(append(b, '\n'))
+	return err
 }
 
-func (w sseWriter) ping(context.Context) error { return w.write([]byte(":\n\n")) }
+func (w sseWriter) flush() error { return w.Flush() }
 
-func (w sseWriter) write(b []byte) error {
-	if _, err := w.Write(b); err != nil {
+func (w sseWriter) ping(context.Context) error {
+	if _, err := w.Write([]byte(":\n\n")); err != nil {
 		return err
 	}
 	return w.Flush()

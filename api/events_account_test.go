@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
@@ -231,7 +232,7 @@ func TestShopThatStoresOnlyItsCursorHasExactlyTheConfirmedPayments(t *testing.T)
 					t.Run(transports[i], func(t *testing.T) { follow(t, n, url, accountStreams[transports[i]]) })
 					m.step(t, n)
 				}
-				m.mine(t, n, max(1, int(s.cursor.Height)), 10) // The node stops while the shop is on a side branch.
+				m.mine(t, n, max(1, len(m.best)-int(m.confirmations)-3), 10) // The node stops with the shop left on a side branch.
 			})
 		}
 		shortenings += m.shortenings
@@ -307,13 +308,84 @@ func TestAccountStreamSkipsManyForeignTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.filter.Account = shopAddress
+	f.shared = &sharedBlocks{}
 	for nonce := range uint64(maxTransactions) {
 		n.add(t, n.pay(testAddress, nonce, 1))
 	}
 	own := n.add(t, n.pay(shopAddress, maxTransactions, 1))
-	if events, err := f.next(); err != nil || len(events) != 1 || !strings.Contains(string(events[0].Data), own.ID().String()) {
+	if events, err := f.next(t.Context()); err != nil || len(events) != 1 || !strings.Contains(string(events[0].Data), own.ID().String()) {
 		t.Errorf("want only the shop's payment, got %s, %v", events, err)
 	}
+}
+
+// The stream reads these blocks in batches, of which the first ends early.
+func TestReplayHasEveryTransactionOfTheAccountOnce(t *testing.T) {
+	n := openNode(t, shopConfig())
+	url, _ := serve(t, n)
+	genesis := n.ledger.Tip()
+	tip := genesis
+	var want []chain.Hash
+	var nonce uint64
+	pay := func(to chain.Address) *chain.Transaction {
+		nonce++
+		return n.sign(payerKey, chain.Transaction{To: to, Nonce: nonce - 1, Amount: 1, Data: strings.Repeat("x", 1000)})
+	}
+	for round := range uint64(minReplay) {
+		own := []*chain.Transaction{pay(shopAddress), n.sign(shopKey, chain.Transaction{To: shopAddress, Nonce: round, Amount: 1})}
+		for round == 1 && len(own) < maxReplayBytes/1000 {
+			own = append(own, pay(shopAddress))
+		}
+		for _, tx := range own {
+			want = append(want, tx.ID())
+		}
+		tip = n.extend(t, tip, "", 1000, append(own, pay(testAddress))...)
+		tip = n.extend(t, tip, "", 1000, pay(testAddress))
+		tip = n.extend(t, tip, "", 1000)
+	}
+	read := accountStreams["Go client"](t, url, genesis.Tip.Cursor(), 0)
+	var s shop
+	for s.cursor != tip.Tip.Cursor() {
+		s.take(t, read())
+	}
+	if !slices.Equal(s.payments, want) {
+		t.Errorf("want %d transactions, got %d", len(want), len(s.payments))
+	}
+}
+
+func TestFilteredStreamsShareOneReadOfABlock(t *testing.T) {
+	n := openNode(t, shopConfig())
+	genesis := n.ledger.Tip()
+	paid := n.extend(t, genesis, "", 1000, n.pay(shopAddress, 0, 1))
+	var blocks sharedBlocks
+	kept := blocks.entry(paid.Tip.Hash) // The collector would be free to take it between two streams.
+	var first *chain.Block
+	for _, filter := range []client.EventFilter{{Account: shopAddress}, {Account: payerAddress}, {Confirmations: 1}} {
+		f := &follower{node: n.Node, filter: filter, at: genesis.Tip.Cursor(), shared: &blocks}
+		if events, err := f.blockEvents(t.Context(), nil); err != nil || len(events) != 1 || !strings.Contains(string(events[0].Data), `"amount":1`) {
+			t.Errorf("%v: want the payment, got %s, %v", filter, events, err)
+		}
+		first = cmp.Or(first, kept.block)
+		if first == nil || kept.block != first {
+			t.Errorf("%v: the stream has read a block of its own", filter)
+		}
+	}
+}
+
+func TestSharedPathHoldsOnlyForTheSameQueryAndChain(t *testing.T) {
+	n := newNode(t)
+	genesis := n.Rules().Genesis().Cursor()
+	var blocks sharedBlocks
+	want := func(confirmations uint64, length int) {
+		t.Helper()
+		if path, err := blocks.path(n.ledger, pathQuery{genesis, confirmations, maxReplay}); err != nil || len(path.Apply) != length {
+			t.Errorf("with %d confirmations: want %d blocks, got %+v, %v", confirmations, length, path, err)
+		}
+	}
+	n.grow(t, n.ledger.Tip(), "", 2)
+	want(1, 2)
+	want(2, 1)
+	n.grow(t, n.ledger.Tip(), "", 1)
+	want(2, 2)
 }
 
 func TestWrongFiltersAndUnknownCursorsAreRefused(t *testing.T) {

@@ -115,6 +115,7 @@ func BenchmarkAccountReplay(b *testing.B) {
 	const blocks = 100_000
 	cfg := shopConfig()
 	cfg.Params.InitialDifficulty = 1
+	cfg.CacheSize = 64 << 20 // With less, most of the time goes into decompressing the same rows again.
 	n := openNode(b, cfg)
 	var nonce uint64
 	var batch []*chain.Block

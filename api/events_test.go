@@ -437,6 +437,8 @@ func (s *stalledClient) send(ctx context.Context, e client.Message) error {
 	}
 }
 
+func (s *stalledClient) flush() error { return nil }
+
 func (s *stalledClient) ping(context.Context) error {
 	select {
 	case s.pings <- struct{}{}:

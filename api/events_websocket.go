@@ -119,6 +119,9 @@ func (w *webSocketWriter) send(ctx context.Context, e client.Message) error {
 	return w.transfer.Send(0, message.Close)
 }
 
+// flush has nothing to do, because send keeps no message.
+func (w *webSocketWriter) flush() error { return nil }
+
 // ping allows for the earlier messages, behind which it may queue in the kernel and in proxies.
 func (w *webSocketWriter) ping(ctx context.Context) error {
 	queueing := time.Duration(w.unconfirmed) * (time.Second / transfer.LinkFloor)

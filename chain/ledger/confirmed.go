@@ -36,10 +36,17 @@ func (l *Ledger) confirmedHeight(confirmations uint64) uint64 {
 	return tip - min(tip, confirmations-1)
 }
 
-// Path leads from a cursor towards the last confirmed block. It is empty if there is nothing to do.
+// Ends are the last block and the last final block of the best chain. While they stay, so do the confirmed blocks.
+type Ends struct{ Tip, Final chain.Cursor }
+
+// Ends returns the ends of the best chain. It never blocks.
+func (r *Reader) Ends() Ends { return Ends{r.tip.Load().Tip.Cursor(), r.final.Load().Cursor} }
+
+// Path leads from a cursor towards the last confirmed block. It has no step if there is nothing to do.
 type Path struct {
 	Revert bool         // the block of the cursor has to be undone first
 	Apply  []chain.Hash // otherwise, the confirmed blocks after the cursor, ascending
+	Ends   Ends         // of the chain for which the path holds
 }
 
 // PathToConfirmed returns the next steps, at most limit of them, of a reader that stays at the block of LastConfirmed.
@@ -51,22 +58,18 @@ func (l *Ledger) PathToConfirmed(from chain.Cursor, confirmations uint64, limit 
 	if err != nil {
 		return Path{}, err
 	}
-	if !isOnBestChain {
-		return Path{Revert: true}, l.CheckCursor(from)
-	}
+	path := Path{Ends: l.Ends()}
 	confirmed := l.confirmedHeight(confirmations)
 	switch {
-	case from.Height == confirmed:
-		return Path{}, nil
+	case !isOnBestChain:
+		path.Revert = true
+		err = l.CheckCursor(from)
 	case from.Height > confirmed:
-		hasLost, err := l.hasLostConfirmations(from.Height, confirmations)
-		return Path{Revert: hasLost}, err
+		path.Revert, err = l.hasLostConfirmations(from.Height, confirmations)
+	case from.Height < confirmed:
+		path.Apply, err = l.store.Hashes(from.Height+1, int(min(confirmed-from.Height, uint64(limit))))
 	}
-	hashes, err := l.store.Hashes(from.Height+1, int(min(confirmed-from.Height, uint64(limit))))
-	if err != nil {
-		return Path{}, fmt.Errorf("read heights from %d: %w", from.Height+1, err)
-	}
-	return Path{Apply: hashes}, nil
+	return path, err
 }
 
 // hasLostConfirmations tells apart the two reasons for which a reader can be at an unconfirmed block of the best chain.
@@ -88,4 +91,16 @@ func (r *Reader) CheckCursor(c chain.Cursor) error {
 		return ErrUnknownCursor
 	}
 	return err
+}
+
+// MayName reports whether a block may have a transaction from or to an account, without reading the block. The index
+// covers only the best chain, so the answer for any other block is yes.
+func (r *Reader) MayName(block chain.Cursor, account chain.Address) (bool, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if isOnBestChain, err := r.store.OnBestChain(block); err != nil || !isOnBestChain {
+		return true, err
+	}
+	last, err := r.store.History(account, &store.TxPos{Height: block.Height + 1}, 1)
+	return len(last) > 0 && last[0].Height == block.Height, err
 }

@@ -97,3 +97,16 @@ func TestValidatorsConfirmExactlyTheFinalBlocks(t *testing.T) {
 		w.requirePath("c", confirmations, "") // Another node may have its certificate already.
 	}
 }
+
+func TestOnlyTheBestChainCanDenyThatABlockNamesAnAccount(t *testing.T) {
+	w := newWorld(t)
+	w.draw(`
+		g─a─b─c
+		  └─x`, map[string][]*chain.Transaction{"a": {w.pay("alice", "bob", 0, 1)}, "b": {w.pay("alice", "carol", 1, 1)}, "c": {w.pay("bob", "carol", 0, 1)}})
+	w.mustFetch("a", "x", "b", "c")
+	for block, want := range map[string]bool{"g": false, "a": true, "b": false, "c": true, "x": true} {
+		if got, err := w.ledger.MayName(w.blocks[block].Cursor(), addressOf(w.rules, "bob")); got != want || err != nil {
+			t.Errorf("block %s: want %t, got %t, %v", block, want, got, err)
+		}
+	}
+}

@@ -156,6 +156,7 @@ var minedExamples = []screenExample{
 	{line: "verify report.json --file $FILE", mode: query, isTall: "a verdict is no list", shows: "^VALID"},
 	{line: "verify report.json --file other.pdf", mode: query, isTall: "a verdict is no list", status: exitFailure, shows: "NOT VALID"},
 	{line: "watch --from-height 1", mode: untilShown, status: exitInterrupted, shows: "block 8"},
+	{line: "watch --account savings --from genesis", mode: untilShown, status: exitInterrupted, shows: "5 from"},
 	{line: "chain verify"},
 	{line: "backup backup"},
 	{line: "chain export blocks.jsonl"},

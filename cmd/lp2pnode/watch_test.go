@@ -70,6 +70,7 @@ func newPaidNode(t testing.TB) *paidNode {
 	cfg := nodetest.Config()
 	cfg.Mine = true // It does not run, but it needs no peers.
 	cfg.Params.InitialDifficulty = 1
+	cfg.CacheSize = 64 << 20 // as in BenchmarkAccountReplay of the package api
 	rules, err := chain.NewRules(cfg.Params)
 	if err != nil {
 		t.Fatal(err)
