@@ -1,8 +1,16 @@
-// Package lp2pnode is the root of a module with which a group of machines keeps a tamper-evident
-// ledger over libp2p. It has no code of its own. The program is in cmd/lp2pnode, and the manual begins
-// at docs/README.md.
+// Package lp2pnode is the root of a peer-to-peer blockchain node, in which a block passes through
+// four packages. [github.com/lp2pnode/lp2pnode/bootstrap] finds peers by mDNS on a LAN, and through
+// bootstrap addresses elsewhere. [github.com/lp2pnode/lp2pnode/p2p] connects to them with a libp2p
+// host over TCP, and joins the GossipSub topic "blocks". A goroutine of
+// [github.com/lp2pnode/lp2pnode/miner] searches for proof of work, and the node publishes each block
+// that it finds on that topic as JSON. At every peer, the topic validator in p2p checks the block
+// against the rules of [github.com/lp2pnode/lp2pnode/chain], and drops an invalid one before it
+// reaches the ledger. [github.com/lp2pnode/lp2pnode/node] assembles these parts.
 //
-// Start with the package for your task:
+// This package has no code of its own. The program is in cmd/lp2pnode, and the manual begins at
+// docs/README.md.
+//
+// To write a program, start with the package for your task:
 //
 //   - To record files and verify receipts as the commands do, use
 //     [github.com/lp2pnode/lp2pnode/api/client/job].
@@ -15,5 +23,5 @@
 //
 // The directory examples has complete programs, which docs/develop.md, docs/http-api.md and
 // docs/applications.md explain.
-// Most other packages are the parts of a node, and docs/architecture.md describes them.
+// To change the node itself, take the tour of its core in docs/architecture.md.
 package lp2pnode
