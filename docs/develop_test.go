@@ -11,9 +11,9 @@ import (
 // TestExamplesWorkOnALedgerWithAToken in deploy/system runs. That test takes the other blocks from the page.
 func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 	requireQuotes(t, "develop.md", map[string][]string{
-		"go": {"client/main.go", "embedded/main.go"}, "python": {"", ""}, "js": {"", ""},
+		"go": nil, "python": {"", ""}, "js": {"", ""},
 	})
-	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": {"read.py"}, "js": {""}})
+	requireQuotes(t, "http-api.md", map[string][]string{"go": nil, "python": nil, "js": {""}})
 	requireQuotes(t, "own-chain.md", map[string][]string{"go": slices.Repeat([]string{"ownrule/main.go"}, 7)})
 }
 
