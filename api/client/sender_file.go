@@ -35,7 +35,7 @@ type SignedFile struct {
 	FirstNonce uint64        `json:"first_nonce"`
 	NextNonce  uint64        `json:"next_nonce"` // after the last payment
 
-	Warnings []string `json:"-"` // why the payments may not be made when the file is submitted
+	Warnings []string `json:"-"` // what to consider before the file is submitted
 }
 
 // SignFile signs payments with consecutive nonces, writes them to a new file, and sends nothing. Of each payment, you set only

@@ -230,3 +230,31 @@ func TestOnceIsRefusedForAPayment(t *testing.T) {
 	}
 	n.want()
 }
+
+func TestAdviceSaysWhatElseGivingAFileUpAffects(t *testing.T) {
+	n, cfg := newTestNode(t), client.SenderConfig{Dir: t.TempDir()}
+	half := signFile(t, n.sender(cfg), nextNonce, chain.Transaction{To: shop, Amount: 600}, chain.Transaction{To: shop, Amount: 600})
+	later := signFile(t, n.sender(cfg), nextNonce, paymentsOf("later")...)
+	n.wantStates(half, "pending", "refused")
+	_, err := n.sender(cfg).Send(t.Context(), noWait, records("refused")...)
+	for _, want := range []string{"payments before line 2 may be made already", later.path + " waits until these nonces are used"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+}
+
+func TestFileAfterAPendingOneSaysThatItReplacesNothing(t *testing.T) {
+	n, cfg := newTestNode(t), client.SenderConfig{Dir: t.TempDir()}
+	first := signFile(t, n.sender(cfg), nextNonce, paymentsOf("wages")...)
+	n.wantStates(first, "pending")
+	second := signFile(t, n.sender(cfg), nextNonce, paymentsOf("wages")...)
+	if len(second.Warnings) != 1 || !strings.Contains(second.Warnings[0], "in addition to the pending ones of "+first.path) {
+		t.Errorf("got the warnings %q", second.Warnings)
+	}
+	n.wantStates(second, "pending")
+	n.mine(1)
+	if third := signFile(t, n.sender(cfg), nextNonce, paymentsOf("wages")...); len(third.Warnings) > 0 {
+		t.Errorf("got the warnings %q", third.Warnings)
+	}
+}

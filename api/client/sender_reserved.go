@@ -29,13 +29,20 @@ func checkUnreserved(open []outbox.Reservation, nonce uint64) error {
 	if !found {
 		return nil
 	}
-	return lasting(CodeReserved, "nothing was sent, because the next nonce %d belongs to the signed payments in %s, which the node lacks: %s",
-		nonce, r.File, adviseOpenFile(r))
+	return lasting(CodeReserved, "nothing was sent, because the next nonce %d belongs to the signed payments in %s: %s",
+		nonce, r.File, adviseOpenFile(open, r, nonce))
 }
 
-func adviseOpenFile(r outbox.Reservation) string {
-	return fmt.Sprintf("submit that file with lp2pnode chain submit; to give it up instead, or if the chain was started again, "+
-		"delete every copy of it, and remove %s", r.Path)
+// adviseOpenFile says how to submit or give up the file that has the node's next nonce, and what else giving it up affects.
+func adviseOpenFile(open []outbox.Reservation, r outbox.Reservation, next uint64) string {
+	advice := "submit that file with lp2pnode chain submit; "
+	if next > r.First {
+		advice += fmt.Sprintf("its payments before line %d may be made already, so do not sign those again; ", next-r.First+1)
+	}
+	if i := slices.IndexFunc(open, func(later outbox.Reservation) bool { return later.First >= r.Next }); i >= 0 {
+		advice += fmt.Sprintf("%s waits until these nonces are used, by that file or by a new one that begins with nonce %d; ", open[i].File, next)
+	}
+	return advice + "to give the file up, or if the chain was started again, delete every copy of it, and remove " + r.Path
 }
 
 // checkNotInFile returns why a transaction must not be signed again with another fee, or nil. The file would then report its
@@ -103,7 +110,7 @@ func (d *driver) closeSettledFiles(ctx context.Context) (err error) {
 	return d.raiseMark()
 }
 
-// doubtsAboutFile returns why the payments of a new file may not be made when it is submitted.
+// doubtsAboutFile returns why a new file may not do what its signer expects.
 func (d *driver) doubtsAboutFile(f *SignedFile) (doubts []string) {
 	open := d.box.Reservations()
 	isRival := func(r outbox.Reservation) bool { return r.First < f.NextNonce && f.FirstNonce < r.Next }
@@ -117,11 +124,16 @@ func (d *driver) doubtsAboutFile(f *SignedFile) (doubts []string) {
 	earlier, hasEarlier := reservationOf(open, next)
 	switch {
 	case f.FirstNonce < next && len(doubts) == 0:
-		doubts = append(doubts, fmt.Sprintf("the key has used the nonces below %d already, and the chain takes only one transaction for each", next))
+		doubts = append(doubts, fmt.Sprintf("the key has another transaction with nonce %d, and the chain takes only one for each nonce", f.FirstNonce))
 	case f.FirstNonce > next && hasEarlier:
-		doubts = append(doubts, fmt.Sprintf("this file comes after %s, whose payments the node lacks: first %s", earlier.File, adviseOpenFile(earlier)))
+		doubts = append(doubts, fmt.Sprintf("this file comes after %s, which the node does not have in full: first %s", earlier.File, adviseOpenFile(open, earlier, next)))
 	case f.FirstNonce > next:
-		doubts = append(doubts, fmt.Sprintf("the key's next nonce is %d, so these payments wait until the nonces below %d are used", next, f.FirstNonce))
+		doubts = append(doubts, fmt.Sprintf("the key's next nonce is %d, so these payments wait until the nonces below %d are used, for example by a file that begins with nonce %[1]d", next, f.FirstNonce))
+	case f.FirstNonce == next && next > d.account.Nonce:
+		if pending, found := reservationOf(open, next-1); found {
+			doubts = append(doubts, fmt.Sprintf("these payments come in addition to the pending ones of %s; to replace those instead, "+
+				"sign them with a higher fee into a file that begins with nonce %d", pending.File, pending.First))
+		}
 	}
 	available := d.account.Balance - min(d.account.Balance, d.account.PendingDebit)
 	if cost := f.Total + f.Fees; available < cost {

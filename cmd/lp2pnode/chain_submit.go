@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -56,6 +57,8 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 			switch hasValue := values.Scan(); {
 			case hasValue && isTransaction(values.Bytes()):
 				return c.submitPayments(ctx, node, cmp.Or(first(args), "standard input"), text, *waits)
+			case strings.EqualFold(filepath.Ext(path), ".csv"):
+				return usagef("%s is not signed yet: run lp2pnode send --list with it, and submit the file of --out", path)
 			case *waits:
 				return usagef("--wait is for a file of lp2pnode send --out, and this does not begin with a signed payment")
 			}

@@ -38,7 +38,7 @@ var paymentStates = []struct {
 	{client.PaymentConfirming, ""},
 	{client.PaymentPending, ""},
 	{client.PaymentUnsent, "repeat the command after the next block, or add --wait"},
-	{client.PaymentStranded, "submit the file with that nonce, or see lp2pnode pool, and then repeat the command"},
+	{client.PaymentStranded, "submit the file that has that nonce, or sign other payments with that --nonce, and then repeat the command"},
 	{client.PaymentRefused, "remove the cause, and repeat the command"},
 	{client.PaymentContested, "another transaction has its nonce; do not sign it again yet, but repeat the command with --wait"},
 	{client.PaymentReplaced, "this file will never make that payment, so sign it again if it is still due"},
@@ -106,10 +106,14 @@ func firstProblem(payments []client.FilePayment) error {
 		return nil
 	}
 	p := payments[i]
-	if p.Detail == "" {
-		return fmt.Errorf("the payment in line %d is %s: %s", p.Line, p.State, adviceFor(p))
+	advice := adviceFor(p)
+	if p.State == client.PaymentRefused {
+		advice += fmt.Sprintf("; to change the fee, sign the same payments into a new file with --nonce %d and --fee", payments[0].Nonce)
 	}
-	return fmt.Errorf("the payment in line %d is %s (%s): %s", p.Line, p.State, p.Detail, adviceFor(p))
+	if p.Detail == "" {
+		return fmt.Errorf("the payment in line %d is %s: %s", p.Line, p.State, advice)
+	}
+	return fmt.Errorf("the payment in line %d is %s (%s): %s", p.Line, p.State, p.Detail, advice)
 }
 
 // paymentsProgress shows how far the payments of a file are, and what they wait for.

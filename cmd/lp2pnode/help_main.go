@@ -28,7 +28,7 @@ var manualPages = map[string]string{
 	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "repair", "ban": "threat-model",
 	"pool": "mempool", "lab": "classroom", "explain": "errors",
 	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
-	"miner": "mining", "send": "mining", "account": "mining", "forks": "mining",
+	"miner": "mining", "send": "payments", "account": "mining", "forks": "mining",
 }
 
 // addSections adds the commands to root, under the headings and in the order of lp2pnode help all.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/cmd/lp2pnode/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
@@ -138,7 +139,11 @@ func (s *settings) withNamedDirectory(err error) error {
 
 func adviseDirectory(err error) string {
 	e, _ := errors.AsType[namedDirectoryError](err)
-	return fmt.Sprintf("start one with `lp2pnode --data-dir %s`, or name another with --api", shellQuote(e.dir))
+	flags := "--data-dir " + shellQuote(e.dir)
+	if devchain.IsIn(e.dir) {
+		flags = "--dev " + flags
+	}
+	return fmt.Sprintf("start one with `lp2pnode %s`, or name another with --api", flags)
 }
 
 // exitStatusOf returns the exit status of a command that has failed with an error.

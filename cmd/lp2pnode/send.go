@@ -31,7 +31,7 @@ const aboutResumingPayments = `
 
 Each run makes a new payment. If the outcome of one is not known, or the node has dropped it, do not
 repeat the command, but pass its ID to --resume. That completes the payment, or says what has become
-of it.`
+of it. To raise the fee of a pending payment, run lp2pnode record --replace.`
 
 const aboutSystemAccount = `
 
@@ -220,7 +220,7 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		return tx, r.Err
 	case s.once:
 		return tx, s.repeatToContinue(ctx, r.Err)
-	case r.Transaction.To == "" || s.continues:
+	case r.Transaction.To == "" || s.continues || s.isPayer && r.State == client.SendPending:
 		return tx, s.continueWith(ctx, r.Err, s.resumeCommand(tx.ID.String()))
 	}
 	return tx, s.continueWith(ctx, r.Err, fmt.Sprintf("lp2pnode tx %s%s", tx.ID, s.keys.nodeFlags()))
@@ -266,9 +266,13 @@ func (s *sender) resumeCommand(id string) string {
 // advisedCommands returns the flags with which an advised command uses the key and the node of this one.
 func (s *sender) advisedCommands() gapadvice.Commands {
 	flags := " --key " + string(s.key.Address()) + s.keys.nodeFlags()
-	commands := gapadvice.Commands{ResumeFlags: " --wait" + flags, FillFlags: flags}
+	wait := " --wait"
+	if s.confirmations > 0 {
+		wait = fmt.Sprintf(" --confirmations %d", s.confirmations)
+	}
+	commands := gapadvice.Commands{ResumeFlags: wait + flags, FillFlags: flags}
 	if s.useNodeKey { // An imported copy of that key may have another outbox.
-		commands.ResumeFlags = " --wait" + s.keys.nodeKeyFlags(s.key.dataDir)
+		commands.ResumeFlags = wait + s.keys.nodeKeyFlags(s.key.dataDir)
 	}
 	if s.isPayer {
 		return commands.ForPayment()

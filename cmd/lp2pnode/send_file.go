@@ -67,6 +67,9 @@ func (f *fileFlags) signList(ctx context.Context, s *sender) error {
 	if err != nil {
 		return usagef("%s: %w", f.list, err)
 	}
+	if doubt := paymentlist.Doubt(list); doubt != "" {
+		fmt.Fprintf(s.keys.err, "warning: %s: %s\n", printable(f.list), printable(doubt))
+	}
 	return f.sign(ctx, s, list)
 }
 
@@ -127,6 +130,9 @@ func (f *fileFlags) prepare(ctx context.Context, s *sender, list []paymentlist.P
 	} else {
 		s.listed = list
 		err = s.loadKey(ctx, &list[0].Transaction)
+	}
+	if client.CodeOf(err) == client.CodeNoNode && f.hasNonce {
+		return nil, fmt.Errorf("%w; to sign without a node, pass --api off and --genesis", err)
 	}
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ func TestListIsSignedWithoutSendingAndPaidOnce(t *testing.T) {
 	}
 	p.refuse("send --list "+list+" --out "+january, exitFailure, "continue with lp2pnode chain submit "+january)
 	p.refuse("send --list "+list+" --out "+february, exitSuccess, "warning: this file comes after "+january)
+	p.refuse("chain submit "+list, exitUsage, "is not signed yet")
 	p.refuse("send default 1", exitFailure, "belongs to the signed payments in "+january)
 	p.refuse("record --text a", exitFailure, "belongs to the signed payments in "+january)
 	p.refuse("chain submit --wait "+february, exitFailure, "line 1 is stranded (the node lacks nonce 0)")
@@ -88,6 +89,10 @@ func TestAdviceNamesAReplacedPaymentThatIsStillDueBeforeAPaidOne(t *testing.T) {
 	paid := client.FilePayment{Line: 1, State: client.PaymentReplaced, PaidByReplacement: true}
 	due := client.FilePayment{Line: 2, State: client.PaymentReplaced}
 	if err := firstProblem([]client.FilePayment{paid, due}); !strings.Contains(fmt.Sprint(err), "line 2 is replaced: this file will never make") {
+		t.Errorf("got %v", err)
+	}
+	refused := []client.FilePayment{{Nonce: 4, State: client.PaymentPending}, {Nonce: 5, State: client.PaymentRefused}}
+	if err := firstProblem(refused); !strings.Contains(fmt.Sprint(err), "a new file with --nonce 4 and --fee") {
 		t.Errorf("got %v", err)
 	}
 	if err := firstProblem([]client.FilePayment{paid}); !strings.Contains(fmt.Sprint(err), "do not sign it again") {

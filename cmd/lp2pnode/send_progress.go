@@ -38,6 +38,7 @@ func (s *sender) watch(ctx context.Context, total int, call func(context.Context
 	defer stop(nil)
 	view := &sendProgress{waiter: newWaiter(s.keys.cli, s.node, chain.Hash{}), total: total, verbose: s.wait, changed: time.Now(), noted: time.Now()}
 	view.final, view.line.task = len(s.rules.Params.Validators) > 0, "recording"
+	view.confirmations = s.confirmations
 	if s.asNode {
 		view.voter = s.key.Address()
 		view.askedVote = time.Now()

@@ -52,6 +52,10 @@ func (s *sender) continueSent(ctx context.Context, resume, replace string) (err 
 		return s.explainBalance(ctx, err)
 	}
 	if which != "all" {
+		if tx := results[0].Transaction; resume != "" && tx != nil && tx.Fee < t.Fee && results[0].State == client.SendPending {
+			fmt.Fprintf(s.keys.err, "warning: the node has the transaction with a fee of %d: to raise that, run lp2pnode record --replace %s --fee %d%s\n",
+				tx.Fee, tx.ID(), t.Fee, printable(s.advisedCommands().FillFlags))
+		}
 		return s.showConfirmed(ctx)(s.conclude(ctx, results[0]))
 	}
 	list := []*sent{}

@@ -36,7 +36,7 @@ func TestTimeoutOfSendSaysWhetherThePaymentIsOnItsWay(t *testing.T) {
 	for timeout := 100 * time.Millisecond; p.node.Ledger().Pool().Len() == 0 && !t.Failed(); timeout *= 2 {
 		status, printed := p.run(t.Context(), "send default 1 --confirmations 2 --timeout "+timeout.String())
 		isOnItsWay := p.node.Ledger().Pool().Len() > 0
-		if status != exitFailure || !strings.Contains(printed, "--timeout of") || isOnItsWay && !strings.Contains(printed, "do not send it again") {
+		if status != exitFailure || !strings.Contains(printed, "--timeout of") || isOnItsWay && !strings.Contains(printed, "do not send it again") || strings.Contains(printed, "--wait") {
 			t.Errorf("got status %d:\n%s", status, printed)
 		}
 	}
@@ -52,6 +52,7 @@ func TestTimeoutOfSendSaysWhetherThePaymentIsOnItsWay(t *testing.T) {
 func TestSendResumesADroppedPayment(t *testing.T) {
 	p := newPayer(t)
 	id := hexID.FindString(p.succeed("send default 1 --text dropped"))
+	p.refuse("send --wait=false --fee 5 --resume "+id, exitSuccess, "to raise that, run lp2pnode record --replace "+id+" --fee 5")
 	p.expire()
 	p.refuse("send default 1 --resume "+id, exitUsage, "makes no new payment")
 	p.refuse("send --resume=", exitUsage, "got nothing")

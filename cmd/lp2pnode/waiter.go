@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/cmd/lp2pnode/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
@@ -24,6 +25,8 @@ type waiter struct {
 	at      string        // the block to which the receipt must lead, or ""
 	flags   string        // that chose the node and the keys, for a suggested command
 	line    *progress
+
+	confirmations uint64 // that the user waits for without validators, if not the usual number
 
 	mu    sync.Mutex             // guards line and the following
 	state client.TxState         // that was shown last
@@ -79,7 +82,7 @@ func (w *waiter) recordedText() string {
 	if w.final {
 		return waitText(client.UntilFinal)
 	}
-	return waitText(client.SettledConfirmations)
+	return waitText(cmp.Or(w.confirmations, client.SettledConfirmations))
 }
 
 // receiptText says how far a transaction is on the way to its receipt.
@@ -243,6 +246,8 @@ func diagnosisText(d client.Diagnosis, status *client.Status) string {
 		return awayText(d.Detail)
 	case d.Code == client.CodeNoFinality:
 		d.Fix = cmp.Or(d.Fix, "see lp2pnode validator list")
+	case d.Code == client.CodeNoBlocks && status.ChainID == devchain.ChainID && status.MiningPaused == "":
+		return "no new blocks: this node does not mine, so add some with lp2pnode chain mine --blocks 6"
 	case d.Code == client.CodeNoBlocks && !hasSchedule(status):
 		return d.Detail + ". Mining is " + miningText(status)
 	case d.Code == client.CodeNoBlocks && status.MiningPaused == "":

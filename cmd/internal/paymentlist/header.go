@@ -43,7 +43,7 @@ func readHeader(fields []string) (columns, error) {
 			return c, fmt.Errorf("want only the columns address, amount and text, got %.60q: rename or remove that column", field)
 		}
 		if *column >= 0 {
-			return c, fmt.Errorf("the columns %.60q and %.60q mean the same: remove one of them", fields[*column], field)
+			return c, fmt.Errorf("the columns %.60q and %.60q could both be meant: remove one of them", fields[*column], field)
 		}
 		*column = i
 	}

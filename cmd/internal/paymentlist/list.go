@@ -30,6 +30,8 @@ const (
 type Payment struct {
 	Line int
 	chain.Transaction
+
+	looksSplit bool // the amount and the text are written like one number with a thousands separator
 }
 
 // Read returns the payments of a text in UTF-8, or an error about the first row that is no good. A row has a receiver, an
@@ -62,9 +64,20 @@ func Read(text []byte, addressOf func(string) (chain.Address, error)) (list []Pa
 		} else if err != nil {
 			return nil, fmt.Errorf("line %d: %w", row.line, err)
 		}
-		list = append(list, Payment{row.line, t})
+		joined := fmt.Sprintf("%d,%s", t.Amount, t.Data)
+		looksSplit := thousands.MatchString(joined) && bytes.Contains(row.raw, []byte(joined))
+		list = append(list, Payment{row.line, t, looksSplit})
 	}
 	return list, nil
+}
+
+// Doubt returns a warning about the first payment whose row is well formed under its header, but looks like a slip, or "".
+func Doubt(list []Payment) string {
+	i := slices.IndexFunc(list, func(p Payment) bool { return p.looksSplit })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("line %d has the amount %d and the text %q: if they are meant as one amount, write it without the comma", list[i].Line, list[i].Amount, list[i].Data)
 }
 
 func errTooLong(line int) error {

@@ -99,7 +99,7 @@ func TestDoubtfulRowIsRefusedWithItsLine(t *testing.T) {
 		"Payouts;;\naddress;amount;text\nann;1;":        "if that line is a title, remove it",
 		"10,ann":                                        "line 1: want an amount",
 		"address,amount,fee\nann,1,2":                   `line 1: want only the columns address, amount and text, got "fee"`,
-		"name,amount,address\nann,1," + string(bob):     `line 1: the columns "name" and "address" mean the same`,
+		"name,amount,address\nann,1," + string(bob):     `line 1: the columns "name" and "address" could both be meant`,
 		"amount,text\n1,ann":                            "line 1: the header has no column for the receiver",
 		"ann,1\nbob,2,caf\xe9":                          "line 2: want text in UTF-8",
 		"ann,1\nbob,2,\"open\nann,3":                    "line 2: extraneous or missing \"",
@@ -159,4 +159,13 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTextThatLooksLikeThousandsGetsAWarning(t *testing.T) {
+	for rows, want := range map[string]string{"ann,5,tea\nbob,1,000": "line 3 has the amount 1 and", "bob,1,4711": "", "bob,1,\"000\"": ""} {
+		list, err := Read([]byte("address,amount,text\n"+rows), addressOf)
+		if doubt := Doubt(list); err != nil || !strings.HasPrefix(doubt, want) || (doubt == "") != (want == "") {
+			t.Errorf("%q: got %q, %v", rows, doubt, err)
+		}
+	}
 }

@@ -31,9 +31,12 @@ const (
 
 var keyNames = []string{"alice", "bob", "carol"}
 
+// ChainID is the name of every development chain.
+const ChainID = "development"
+
 func newParams(allocations map[chain.Address]uint64, timestamp uint64) chain.Params {
 	p := node.LANParams()
-	p.ChainID = "development"
+	p.ChainID = ChainID
 	p.InitialDifficulty = 1
 	p.RetargetWindow = 0
 	p.Allocations = allocations
