@@ -32,9 +32,10 @@ def events(url: str, address: str, cursor: str) -> Iterator[tuple[str, str, Any]
             if line != b"\n":
                 name, _, value = line.decode(errors="replace").removesuffix("\n").partition(": ")
                 fields[name] = value
-            elif "data" in fields:  # Only the empty line shows that an event is complete.
+                continue
+            if "id" in fields:  # The empty line ends an event. Only those with a cursor matter here.
                 yield fields["event"], fields["id"], json.loads(fields["data"])
-                fields = {}
+            fields = {}
 
 
 def follow(url: str, address: str, books: sqlite3.Connection) -> None:

@@ -137,6 +137,9 @@ func TestNoncesBeforeAFileStayFree(t *testing.T) {
 	if len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "the key's next nonce is 0") {
 		t.Errorf("got the warnings %q", f.Warnings)
 	}
+	if later := signFile(t, n.sender(cfg), nextNonce, paymentsOf("later")...); later.FirstNonce != 3 || !strings.Contains(later.Warnings[0], "they come after "+f.path) {
+		t.Errorf("got %+v", later.SignedFile)
+	}
 	sent, err := n.sender(cfg).Send(t.Context(), noWait, records("0", "1", "2")...)
 	if sent[1].State != client.SendPending || client.CodeOf(sent[2].Err) != client.CodeReserved {
 		t.Errorf("got %+v, %v", sent, err)
@@ -193,6 +196,9 @@ func TestFileIsSignedAgainWithoutANode(t *testing.T) {
 		t.Errorf("got %s and %s", online.content, again.content)
 	}
 	wantReserved(t, n.sender(cfg), again)
+	if shorter := signFile(t, offline, atNonce(0), paymentsOf("b")...); !strings.Contains(shorter.Warnings[0], "its payments from line 2 on have later nonces") {
+		t.Errorf("got the warnings %q", shorter.Warnings)
+	}
 	external := signFile(t, n.outside(outsideKey{}, dir), atNonce(1), paymentsOf("rival")...)
 	if !slices.ContainsFunc(external.Warnings, func(w string) bool { return strings.HasPrefix(w, again.path+" has nonces of this file too") }) {
 		t.Errorf("got the warnings %q", external.Warnings)

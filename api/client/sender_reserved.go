@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
@@ -37,7 +38,8 @@ func checkUnreserved(open []outbox.Reservation, nonce uint64) error {
 func adviseOpenFile(open []outbox.Reservation, r outbox.Reservation, next uint64) string {
 	advice := "submit that file with lp2pnode chain submit; "
 	if next > r.First {
-		advice += fmt.Sprintf("its payments before line %d may be made already, so do not sign those again; ", next-r.First+1)
+		advice += fmt.Sprintf("its payments before line %d may be made already, and later ones may wait at the node, so to correct one, "+
+			"sign all its rows in their places into a new file that begins with nonce %d; ", next-r.First+1, r.First)
 	}
 	if i := slices.IndexFunc(open, func(later outbox.Reservation) bool { return later.First >= r.Next }); i >= 0 {
 		advice += fmt.Sprintf("%s waits until these nonces are used, by that file or by a new one that begins with nonce %d; ", open[i].File, next)
@@ -115,7 +117,11 @@ func (d *driver) doubtsAboutFile(f *SignedFile) (doubts []string) {
 	open := d.box.Reservations()
 	isRival := func(r outbox.Reservation) bool { return r.First < f.NextNonce && f.FirstNonce < r.Next }
 	if i := slices.IndexFunc(open, isRival); i >= 0 {
-		doubts = append(doubts, fmt.Sprintf("%s has nonces of this file too, and the chain takes only one payment for each nonce", open[i].File))
+		doubt := fmt.Sprintf("%s has nonces of this file too, and the chain takes only one payment for each nonce", open[i].File)
+		if open[i].Next > f.NextNonce {
+			doubt += fmt.Sprintf("; its payments from line %d on have later nonces, so they are made as well if a node gets them", f.NextNonce-open[i].First+1)
+		}
+		doubts = append(doubts, doubt)
 	}
 	if d.account == nil {
 		return doubts
@@ -128,7 +134,12 @@ func (d *driver) doubtsAboutFile(f *SignedFile) (doubts []string) {
 	case f.FirstNonce > next && hasEarlier:
 		doubts = append(doubts, fmt.Sprintf("this file comes after %s, which the node does not have in full: first %s", earlier.File, adviseOpenFile(open, earlier, next)))
 	case f.FirstNonce > next:
-		doubts = append(doubts, fmt.Sprintf("the key's next nonce is %d, so these payments wait until the nonces below %d are used, for example by a file that begins with nonce %[1]d", next, f.FirstNonce))
+		doubt := fmt.Sprintf("the key's next nonce is %d, so these payments wait until the nonces below %d are used", next, f.FirstNonce)
+		if before, found := reservationOf(open, f.FirstNonce-1); found {
+			doubt += fmt.Sprintf("; they come after %s, so if that is no longer wanted, do not submit either file, "+
+				"remove both reservations in %s, and sign again", before.File, filepath.Dir(before.Path))
+		}
+		doubts = append(doubts, doubt)
 	case f.FirstNonce == next && next > d.account.Nonce:
 		if pending, found := reservationOf(open, next-1); found {
 			doubts = append(doubts, fmt.Sprintf("these payments come in addition to the pending ones of %s; to replace those instead, "+

@@ -39,7 +39,7 @@ its mempool. Only a development chain takes a branch that begins over 11 blocks 
 	blocks := cmd.Flags().Uint64("blocks", 0, "Mine `N` blocks, and submit each to the node.")
 	parent := cmd.Flags().Uint64("parent", 0, "With --blocks, mine empty blocks on the block at this `HEIGHT` instead of the tip.")
 	text := cmd.Flags().String("text", "", fmt.Sprintf("Put this `TEXT`, of up to %d bytes, into the block.", chain.MaxNoteBytes))
-	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
+	c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
@@ -69,6 +69,9 @@ its mempool. Only a development chain takes a branch that begins over 11 blocks 
 		}
 		return m.printBlock(ctx)
 	}, "data-dir", "miner-address", "miner-threads", "max-hashrate")
+	cmd.Flags().Lookup("miner-address").Usage = "Pay the rewards to this `ADDRESS`, or to your key with this name, instead of the node's miner address."
+	cmd.Flags().Lookup("max-hashrate").Usage = "Limit mining to `N` hashes per second instead of the node's limit. Use 0 for no limit."
+	return cmd
 }
 
 // mineCommand is one run of chain mine.

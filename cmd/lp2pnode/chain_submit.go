@@ -43,7 +43,7 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 	waits := cmd.Flags().Bool("wait", false, "Wait until each payment is settled or replaced.")
 	var timeout time.Duration
 	addTimeoutFlag(cmd, &timeout)
-	return c.withAdmin(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		if _, typed := screen.Descriptor(c.in); typed && len(args) == 0 {
 			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
 		}
@@ -88,6 +88,9 @@ func splitJSON(text []byte) (all [][]byte) {
 
 // submitBlocks stops at the first block that the node does not store.
 func (c *cli) submitBlocks(ctx context.Context, node *client.Client, blocks [][]byte) error {
+	if _, err := authorize(ctx, node); err != nil {
+		return err
+	}
 	for i, raw := range blocks {
 		result, err := node.SubmitBlock(ctx, raw)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
+	"github.com/lp2pnode/lp2pnode/cmd/lp2pnode/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
@@ -100,6 +101,9 @@ func newKeyNew(k *keyring) *cobra.Command {
 // printAddedKey shows a key, and says if it is not in the directory that the command has followed.
 func (k *keyring) printAddedKey(out *printer, e keys.Entry) {
 	printKey(out, e)
+	if devchain.IsTemporary(dataDirOf(e)) {
+		out.printf("\nThis key is deleted when the node of the development chain stops.\n")
+	}
 	if dir := k.options.node.DataDir; !userdir.Same(dir, dataDirOf(e)) {
 		out.printf("\nThe key is in the default data directory, and not in that of the running node, which needs --data-dir %s.\n", shellQuote(dir))
 	}

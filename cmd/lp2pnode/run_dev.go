@@ -65,7 +65,7 @@ func runDevNode(ctx context.Context, c *cli) (err error) {
 		return err
 	}
 	if flag := c.settings.flags["data-dir"]; flag.given == nil {
-		dir, errMake := os.MkdirTemp(c.env.get("TMPDIR"), "lp2pnode-dev-")
+		dir, errMake := os.MkdirTemp(c.env.get("TMPDIR"), devchain.TemporaryPrefix)
 		if errMake != nil {
 			return fmt.Errorf("cannot create a temporary directory: %w (pass --data-dir)", errMake)
 		}
@@ -142,6 +142,9 @@ func (c *cli) printDevBanner(n *node.Node) error {
 	out.row("keys", strings.Join(devchain.FundedKeys(cfg.DataDir), ", ")+", each funded with "+count(devchain.Coins, "coin"))
 	if cfg.APIURL != "" {
 		out.row("api", cfg.APIURL)
+	}
+	if c.dev.isTemporary {
+		out.row("storage", "temporary, so the chain and its keys end with this node")
 	}
 	first := ""
 	if len(c.dev.steering) > 0 {

@@ -52,6 +52,8 @@ func TestListIsSignedWithoutSendingAndPaidOnce(t *testing.T) {
 	p.refuse("record --text a", exitFailure, "belongs to the signed payments in "+january)
 	p.refuse("chain submit --wait "+february, exitFailure, "line 1 is stranded (the node lacks nonce 0)")
 	p.refuse("chain submit "+january, exitSuccess, "2 payments: 2 pending")
+	url := strings.TrimPrefix(p.env[0], "LP2P_API=")
+	p.refuse("chain submit "+january+" --api "+url+","+strings.Replace(url, "127.0.0.1", "localhost", 1), exitSuccess, "2 payments: 2 pending")
 	p.refuse("chain submit --wait --timeout 1ns "+january, exitFailure, "--timeout of 1ns")
 	if status, printed := p.whileMining("chain submit --wait " + february); status != exitSuccess || !strings.Contains(printed, "2 payments: 2 settled") {
 		t.Errorf("got status %d:\n%s", status, printed)

@@ -122,6 +122,9 @@ func TestDevelopmentChainsRunSideBySideAndLeaveNothingBehind(t *testing.T) {
 	}
 	mining.run("send bob 5 --key alice --wait")
 	mining.run("record --text hello --key carol")
+	if out := mining.run("key new mine --no-passphrase"); !strings.Contains(out, "is deleted when the node") || !strings.Contains(mining.banner, "temporary") {
+		t.Errorf("want to be told that the keys are temporary, got\n%s%s", mining.banner, out)
+	}
 	mining.run("chain mine --blocks 20 --parent 0")
 	onDemand.run("send carol 1000000 --key bob")
 	if height := onDemand.status().Height; height != 0 {

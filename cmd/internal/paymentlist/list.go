@@ -31,7 +31,7 @@ type Payment struct {
 	Line int
 	chain.Transaction
 
-	looksSplit bool // the amount and the text are written like one number with a thousands separator
+	looksSplit bool // the amount and the text are written like one number with a comma
 }
 
 // Read returns the payments of a text in UTF-8, or an error about the first row that is no good. A row has a receiver, an
@@ -48,6 +48,7 @@ func Read(text []byte, addressOf func(string) (chain.Address, error)) (list []Pa
 			return nil, fmt.Errorf("line %d: %w", rows[0].line, err)
 		}
 		r.hasHeader = true
+		r.width = rows[0].written
 		rows = rows[1:]
 	}
 	switch {
@@ -65,7 +66,7 @@ func Read(text []byte, addressOf func(string) (chain.Address, error)) (list []Pa
 			return nil, fmt.Errorf("line %d: %w", row.line, err)
 		}
 		joined := fmt.Sprintf("%d,%s", t.Amount, t.Data)
-		looksSplit := thousands.MatchString(joined) && bytes.Contains(row.raw, []byte(joined))
+		looksSplit := splitNumber.MatchString(joined) && bytes.Contains(row.raw, []byte(joined))
 		list = append(list, Payment{row.line, t, looksSplit})
 	}
 	return list, nil
@@ -142,6 +143,7 @@ func readRows(text []byte) (rows []row, _ error) {
 type reader struct {
 	columns     columns
 	hasHeader   bool
+	width       int  // the number of fields of the header, with the empty ones at its end
 	hasShortRow bool // some row lacks a column, so an unquoted comma in an amount need not make its row too long
 	addressOf   func(string) (chain.Address, error)
 	receivers   map[string]chain.Address
@@ -177,12 +179,12 @@ func (r *reader) payment(row row) (t chain.Transaction, err error) {
 var (
 	// restOfNumber matches what may follow the comma of a number, in any convention, and perhaps a unit.
 	restOfNumber = regexp.MustCompile(`^\d+(\.\d+)?(\s*[\pL\p{Sc}]*|\s+coins?)\s*$`)
-	// thousands matches a number with one thousands separator.
-	thousands = regexp.MustCompile(`^\d{1,3},\d{3}(\.\d+)?\s*$`)
+	// splitNumber matches a number with one thousands separator, or with a decimal comma.
+	splitNumber = regexp.MustCompile(`^(\d{1,3},\d{3}(\.\d+)?|\d+,\d{1,2})\s*$`)
 )
 
 // checkComma refuses an amount and a text that may be one number with a comma. A header says that the text has a column of its
-// own, so a doubt is left only if other rows omit that column.
+// own, so a doubt is left only if the row is wider than the header, or if other rows omit that column.
 func (r *reader) checkComma(row row, amount, text string) error {
 	joined := amount + "," + text
 	if !bytes.Contains(row.raw, []byte(joined)) || r.columns.text != r.columns.amount+1 {
@@ -191,7 +193,7 @@ func (r *reader) checkComma(row row, amount, text string) error {
 	switch {
 	case !r.hasHeader && restOfNumber.MatchString(text):
 		return fmt.Errorf("%.60q may be one amount, or the amount %s with a text: write an amount without a comma, or begin the list with the header address,amount,text", joined, amount)
-	case r.hasShortRow && thousands.MatchString(joined):
+	case r.hasHeader && row.written > r.width && restOfNumber.MatchString(text), r.hasShortRow && splitNumber.MatchString(joined):
 		return fmt.Errorf("%.60q may be one amount, or the amount %s with a text: write an amount without a comma, or put the text in quotes", joined, amount)
 	}
 	return nil

@@ -31,11 +31,11 @@ type Reservation struct {
 // Has reports whether a nonce belongs to the reservation.
 func (r Reservation) Has(nonce uint64) bool { return r.First <= nonce && nonce < r.Next }
 
-// Reservations returns those whose nonces are not all below the mark, by their first nonce.
+// Reservations returns those whose nonces are not all below the mark, by their first nonce, and then the longer one first.
 func (o *Outbox) Reservations() []Reservation {
 	settled := o.Mark().Nonce
 	open := slices.DeleteFunc(slices.Clone(o.reservations), func(r Reservation) bool { return r.Next <= settled })
-	slices.SortFunc(open, func(a, b Reservation) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(open, func(a, b Reservation) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(b.Next, a.Next)) })
 	return open
 }
 

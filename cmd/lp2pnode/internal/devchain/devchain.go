@@ -48,6 +48,14 @@ func newParams(allocations map[chain.Address]uint64, timestamp uint64) chain.Par
 // a peer, which has the genesis file but none of the funded keys.
 func IsIn(dir string) bool { return len(FundedKeys(dir)) > 0 || fundedStage(dir) != "" }
 
+// TemporaryPrefix begins the name of a directory that is deleted when its node stops.
+const TemporaryPrefix = "lp2pnode-dev-"
+
+// IsTemporary reports whether a data directory is such a one.
+func IsTemporary(dir string) bool {
+	return strings.HasPrefix(filepath.Base(dir), TemporaryPrefix) && IsIn(dir)
+}
+
 // FundedKeys returns the names of the keys in a data directory that its development chain has funded.
 func FundedKeys(dir string) []string { return fundedIn(dir, filepath.Join(dir, keysName)) }
 
