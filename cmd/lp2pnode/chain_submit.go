@@ -44,6 +44,9 @@ The exit status is 0 for stored and known, even if the block is on a side branch
 	var timeout time.Duration
 	addTimeoutFlag(cmd, &timeout)
 	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
+		if _, err := localStatus(ctx, node); err != nil { // The user need not wait for the input to learn that.
+			return err
+		}
 		if _, typed := screen.Descriptor(c.in); typed && len(args) == 0 {
 			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
 		}

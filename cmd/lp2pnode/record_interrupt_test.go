@@ -52,7 +52,7 @@ func TestInterruptedWaitAdvisesOneCommand(t *testing.T) {
 		{"record @file", "record @file --receipt @r.json", `receipt \w{64} --out .*`, "wrote .*r.json"},
 		{"record @file", "record @ --wait", repeat, "1 recorded"},
 		{"record --text a", "record --resume all --wait", repeat, "recorded"},
-		{"", "send default 0 --wait", `tx \w{64}.*`, "confirmations"},
+		{"", "send default 0 --wait", `send --resume \w{64} --wait .*`, "settled"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			d := newDesk(t, func(*node.Config) {})
