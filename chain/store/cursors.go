@@ -58,17 +58,9 @@ func (d *database) writeCursor(name string, c chain.Cursor, sync bool) error {
 	if d.readOnly {
 		return ErrReadOnly
 	}
-	write := func() error {
-		f, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, name), vfs.WriteCategoryUnspecified)
-		if err != nil {
-			return err
-		}
-		if _, err = f.WriteAt(encodeCursorFile(name, c), 0); err == nil && sync {
-			err = f.Sync()
-		}
-		return errors.Join(err, f.Close())
-	}
-	err := d.NoteIfDamaged(write(), d.fs.PathJoin(d.path, name))
+	path := d.fs.PathJoin(d.path, name)
+	write := func() error { return d.cursors.write(d.fs, path, encodeCursorFile(name, c), sync) }
+	err := d.NoteIfDamaged(write(), path)
 	if sync && safefile.InUse(err) {
 		if err = safefile.Retry(write); safefile.InUse(err) {
 			return err

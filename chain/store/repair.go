@@ -174,6 +174,7 @@ func (s *Store) swap(r *rebuild, j *journal) error {
 		s.db.log.Warn("the damaged chain is kept, because it may have certificates that no peer has", "dir", old,
 			"hint", "the node does not use it; remove it if you miss nothing")
 	}
+	s.db.cursors.close() // Some file systems cannot remove a directory with open files.
 	return s.db.Replace(func() error {
 		parent := files.PathDir(path)
 		err := discard(files, path+repairedSuffix)
