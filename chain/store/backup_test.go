@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -57,15 +58,10 @@ func TestBackupOfAStoreThatHasWrittenNoManifest(t *testing.T) {
 		known := c.chain(t, c.genesis, 3, 2)
 		commit(t, s, change(c.genesis, known[2], known...))
 		crashed := mem.CrashClone(vfs.CrashCloneCfg{}) // only its log has the blocks
-		err = errors.Join(s.Close(), lock.Close())
-		names, _ := mem.List(lock.database())
-		for _, name := range names {
-			if strings.HasSuffix(name, ".log") { // tables have all their writes
-				err = errors.Join(err, mem.Remove(mem.PathJoin(lock.database(), name)))
-			}
-		}
-		if err != nil {
-			t.Fatal(err)
+		succeed(t, s.Close(), lock.Close())
+		names := must(mem.List(lock.database()))
+		if slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".log") }) {
+			t.Fatalf("want no log in a closed store, got %v", names)
 		}
 		if readOnly {
 			mem = crashed

@@ -28,7 +28,8 @@ func TestPebbleWritesOnlyKnownKindsOfFiles(t *testing.T) {
 	db, err := pebbledb.Open(mem, chainDir, pebbledb.Options{Create: true})
 	succeed(t, err)
 	largeValue := make([]byte, 1<<20) // Pebble can keep such values in files of their own.
-	succeed(t, db.Set([]byte("key"), largeValue, pebble.Sync), db.Flush(), db.Close())
+	succeed(t, db.Set([]byte("key"), largeValue, pebble.Sync), db.Flush())
+	succeed(t, db.Set([]byte("only in the log"), nil, pebble.Sync), db.Close())
 	names, err := mem.List(chainDir)
 	succeed(t, err)
 	number := regexp.MustCompile(`\d+`)

@@ -19,6 +19,9 @@ import (
 // loss. The file has its line twice, and counts only if both agree. It need not be synced.
 const closedLogsName = "LOGS"
 
+// chunkHeaderBytes is the size of the shortest header that a chunk of a log has.
+const chunkHeaderBytes = 11
+
 // logsWithWrites returns the numbers of the logs that have a batch.
 func logsWithWrites(disk vfs.FS, dir string) (numbers []uint64, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: disk, Dirname: dir})
@@ -38,7 +41,7 @@ func beginsWithWrite(disk vfs.FS, path string, number uint32) bool {
 		return false
 	}
 	defer f.Close()
-	var header [11]byte
+	var header [chunkHeaderBytes]byte
 	_, err = io.ReadFull(f, header[:])
 	return err == nil && binary.LittleEndian.Uint16(header[4:]) > 0 && binary.LittleEndian.Uint32(header[7:]) == number
 }

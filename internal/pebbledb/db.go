@@ -240,9 +240,15 @@ func (d *DB) copyLogs(copied string) error {
 	return cmp.Or(err, datadir.SyncDir(d.disk, copied))
 }
 
-// Close closes the database. After a failed write it only returns that error: Pebble may wait for
-// ever, and keeps its files until the process ends.
-func (d *DB) Close() error { return d.Run(d.DB.Close) }
+// Close closes the database and removes its spent logs, unless it is read-only or damaged. After a failed
+// write it only returns that error: Pebble may wait for ever, and keeps its files until the process ends.
+func (d *DB) Close() error {
+	err := d.Run(d.DB.Close)
+	if err == nil && !d.options.ReadOnly && d.Damage() == nil {
+		d.removeSpentLogs()
+	}
+	return err
+}
 
 // Replace closes the database, calls swap, and opens what is in its directory then. If that does not
 // exist, it makes an empty database. Nobody may use the DB meanwhile, except for asking about faults.
