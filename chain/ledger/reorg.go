@@ -144,7 +144,15 @@ func (l *Ledger) revertTo(height uint64, src chain.Source) error {
 // branchTo returns the blocks that lead to a block from the best chain, lowest first, and
 // the last block that both chains have. With mu held.
 func (r *Reader) branchTo(to chain.Cursor, staged []stagedBlock) (branch []chain.Hash, fork chain.Cursor, err error) {
-	for fork = to; ; {
+	fork = to
+	// A block that is not stored cannot be on the best chain. Parents are staged first, so one pass finds all such blocks.
+	for _, s := range slices.Backward(staged) {
+		if s.Hash == fork.Hash && !s.stored {
+			branch = append(branch, fork.Hash)
+			fork = chain.Cursor{Height: fork.Height - 1, Hash: s.PrevHash}
+		}
+	}
+	for {
 		on, err := r.store.OnBestChain(fork)
 		if err != nil {
 			return nil, fork, err
@@ -154,17 +162,11 @@ func (r *Reader) branchTo(to chain.Cursor, staged []stagedBlock) (branch []chain
 			return branch, fork, nil
 		}
 		branch = append(branch, fork.Hash)
-		var parent chain.Hash
-		if s := find(staged, fork.Hash); s != nil {
-			parent = s.PrevHash
-		} else {
-			info, err := r.store.BlockInfo(fork.Hash)
-			if err != nil {
-				return nil, fork, fmt.Errorf("read header of %s: %w", fork.Hash, err)
-			}
-			parent = info.Header.PrevHash
+		info, err := r.store.BlockInfo(fork.Hash)
+		if err != nil {
+			return nil, fork, fmt.Errorf("read header of %s: %w", fork.Hash, err)
 		}
-		fork = chain.Cursor{Height: fork.Height - 1, Hash: parent}
+		fork = chain.Cursor{Height: fork.Height - 1, Hash: info.Header.PrevHash}
 	}
 }
 
