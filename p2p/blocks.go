@@ -164,14 +164,20 @@ func (g *gossip) addBlock(src chain.Source, b *chain.Block) error {
 
 // addBlocks is addBlock for one block or the two of a pair. It returns how many of them are stored.
 func (g *gossip) addBlocks(src chain.Source, blocks ...*chain.Block) (added int, _ error) {
-	err := g.n.safely(func() (err error) {
+	err := g.safelyAdd(blocks[0], func() (err error) {
 		added, err = g.n.ledger.AddBlocks(src, blocks...)
 		return err
 	})
-	if ruleOf(err) == ruleInternal && !errors.Is(err, errPanic) {
-		g.n.log.Error("cannot add a block", "height", blocks[0].Height, "hash", blocks[0].Hash, "error", err)
-	}
 	return added, err
+}
+
+// safelyAdd calls add, which adds a block to the ledger. It turns a panic into an error, and logs this node's own faults.
+func (g *gossip) safelyAdd(b *chain.Block, add func() error) error {
+	err := g.n.safely(add)
+	if ruleOf(err) == ruleInternal && !errors.Is(err, errPanic) {
+		g.n.log.Error("cannot add a block", "height", b.Height, "hash", b.Hash, "error", err)
+	}
+	return err
 }
 
 // publishLoop adds and publishes blocks that came too early when they are due, and

@@ -9,8 +9,9 @@
 // bootstrap finds those peers, by mDNS and from the addresses of --bootstrap. [New] starts GossipSub on
 // the host, joins the topic "blocks", and registers gossip.validate as the topic validator.
 //
-// When the node's miner has found a block and the ledger has stored it, [Network.PublishBlock] sends it
-// to the topic as JSON. A large block travels in a compact form, with only the IDs of its transactions.
+// When the node's miner has found a block, [Network.AddAndPublish] has the ledger verify and execute it. While
+// the ledger syncs the block to its disk, [Network.PublishBlock] sends it to the topic as JSON. A large block
+// travels in a compact form, with only the IDs of its transactions.
 //
 // At each peer, GossipSub passes the message to gossip.validate before it relays or delivers it. That calls
 // gossip.checkBlock, which decodes the block with [chain.Rules.DecodeBlock], and asks [Ledger.CheckHeader] and

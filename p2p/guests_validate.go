@@ -55,7 +55,10 @@ func (g *gossip) addGuestBlock(ctx context.Context, from peer.ID, raw []byte) er
 	if err != nil {
 		return reputation.DecodeError(raw, err)
 	}
-	if err := g.checkAndStore(ctx, gossipSource(from), b); err != nil {
+	if err := g.checkSubmitted(ctx, gossipSource(from), b); err != nil {
+		return err
+	}
+	if err := g.addBlock(gossipSource(from), b); err != nil {
 		return err
 	}
 	if guests.IsInBestChain(g.n.ledger, &b.Header) {

@@ -356,6 +356,12 @@ func (m *memory) AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error
 	return len(blocks), nil
 }
 
+func (m *memory) SubmitBlocks(src chain.Source, mayPublish func(int), blocks ...*chain.Block) (int, error) {
+	added, err := m.AddBlocks(src, blocks...)
+	mayPublish(added)
+	return added, err
+}
+
 func (m *memory) add(src chain.Source, b *chain.Block) error {
 	err := m.check(b)
 	if errors.Is(err, chain.ErrKnown) {
@@ -556,4 +562,15 @@ func child(s chain.State, note string, txs ...*chain.Transaction) *chain.Block {
 	h.TxCount, h.TxRoot = chain.TxSummary(txs)
 	h.Hash = h.ComputeHash()
 	return chain.NewBlock(h, txs)
+}
+
+// fetchedChainOf is chainOf with a transaction in each block, because sync asks nobody for an empty one.
+func fetchedChainOf(t testing.TB, rules *chain.Rules, length int, note string) *memory {
+	t.Helper()
+	m := newMemory(rules)
+	tx := rules.Sign(chain.Transaction{Data: note}, make([]byte, 32))
+	for range length {
+		must(m.AddBlocks(chain.Source{Origin: chain.FromMiner}, child(m.Tip(), note, tx)))
+	}
+	return m
 }

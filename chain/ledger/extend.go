@@ -17,5 +17,5 @@ func (l *Ledger) ExtendTip(src chain.Source, blocks ...*chain.Block) (added int,
 	if len(blocks) > 0 && blocks[0].PrevHash != l.Tip().Tip.Hash {
 		return 0, ErrNotTip
 	}
-	return l.addLocked(src, blocks)
+	return l.addLocked(src, blocks, nil)
 }

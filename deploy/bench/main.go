@@ -268,6 +268,7 @@ func timed() []suite {
 			{what: "peak memory, blocks of 1,000 transfers, MB", run: catchUp + "transfers=1000", result: "peak-MB", max: 200},
 			{what: "at the tip: empty block, ms, against GossipSub alone", run: tip + "nodes=2/empty", result: "p50-ms", reference: "gossip-ms", max: 3},
 			{what: "at the tip: syncs of the disk for a block", run: tip + "nodes=2/empty", result: "syncs", max: 1},
+			{what: "at the tip: empty block if each sync takes 20 ms longer, ms", run: tip + "nodes=2/sync=20ms", result: "p50-ms", max: 30},
 			{what: "ten nodes, empty block, ms, against GossipSub; ratio with ten checks on these processors", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
 			{what: "the same with 1,000 known transactions", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
 			{what: "template of 1,000 from a pool of 50,000, ms", run: "BenchmarkTemplate", result: "p50-ms", max: 5},

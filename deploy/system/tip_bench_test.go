@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -39,20 +40,26 @@ import (
 // same bytes between as many bare hosts, and the time that one node needs to validate and
 // store the block. That time counts once, as if each node had its own machine, and as often as
 // the nodes share a processor here.
+//
+// The cases with slow syncs show how many syncs a block waits for in a row. To compare two
+// releases, copy this file into the checkout of the other one.
 func BenchmarkTip(b *testing.B) {
 	for _, c := range []struct {
 		name         string
 		nodes, count int
 		rounds       int
+		syncDelay    time.Duration
 	}{
-		{"nodes=2/empty", 2, 0, 40},
-		{"nodes=2/transfers=1000", 2, 1000, 20},
-		{"nodes=10/empty", 10, 0, 20},
-		{"nodes=10/transfers=1000", 10, 1000, 30},
+		{"nodes=2/empty", 2, 0, 40, 0},
+		{"nodes=2/transfers=1000", 2, 1000, 20, 0},
+		{"nodes=10/empty", 10, 0, 20, 0},
+		{"nodes=10/transfers=1000", 10, 1000, 30, 0},
+		{"nodes=2/sync=20ms", 2, 0, 40, 20 * time.Millisecond},
+		{"nodes=10/sync=20ms", 10, 0, 20, 20 * time.Millisecond},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorkload(b, 1000, c.count)
-			nodes := cluster(b, w, c.nodes)
+			nodes := cluster(b, w, c.nodes, slowDisk(c.syncDelay))
 			raw := newGossipers(b, c.nodes)
 			alone := w.open(b)
 			var last, plain, judge []time.Duration
@@ -109,8 +116,21 @@ func median(all []time.Duration) float64 {
 	return all[len(all)/2].Seconds() * 1000
 }
 
+// slowDisk returns the real disk, on which each sync takes so much longer.
+func slowDisk(delay time.Duration) vfs.FS {
+	if delay == 0 {
+		return vfs.Default
+	}
+	return errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
+			time.Sleep(delay)
+		}
+		return nil
+	}))
+}
+
 // cluster starts nodes that are all connected with each other.
-func cluster(b *testing.B, w *workload, count int) []*node.Node {
+func cluster(b *testing.B, w *workload, count int, disk vfs.FS) []*node.Node {
 	b.Helper()
 	var nodes []*node.Node
 	for range count {
@@ -118,6 +138,7 @@ func cluster(b *testing.B, w *workload, count int) []*node.Node {
 		cfg.DataDir, cfg.Params = b.TempDir(), w.rules.Params
 		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 		cfg.MDNS, cfg.Mine = false, false
+		cfg.FS = disk
 		cfg.CacheSize = 64 << 20 // as the program chooses on a laptop
 		for _, other := range nodes {
 			cfg.Bootstrap = append(cfg.Bootstrap, other.Addrs()...)
