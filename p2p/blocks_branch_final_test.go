@@ -54,7 +54,7 @@ func TestDownloadEndsOnceARivalIsFinal(t *testing.T) {
 				rules := testRules(t, "one")
 				rules.Params.MaxBlockBytes = megabyte
 				ours := newMemory(rules)
-				theirs := chainOf(t, rules, length, "theirs")
+				theirs := fetchedChainOf(t, rules, length, "theirs")
 				last := theirs.blocks[theirs.best[length]].Cursor()
 				shared := theirs.blocks[theirs.best[1]]
 				a := start(t, ours, nil, func(cfg *Config) { cfg.MaySync = func(peer.ID) bool { return path == "sync" } })

@@ -41,9 +41,9 @@ func TestBranchesAreFetchedInBoundedSteps(t *testing.T) {
 				params.MaxBlockBytes = 2 * blockBytes
 				params.MaxDataBytes = blockBytes
 				rules := must(chain.NewRules(params))
-				theirs := newMemory(rules)
+				theirs := fetchedChainOf(t, rules, 40, "small")
 				ours := &measuredLedger{memory: newMemory(rules)}
-				last := theirs.mine(t, 40, "small")
+				var last *chain.Block
 				for nonce := range uint64(20) {
 					tx := rules.Sign(chain.Transaction{Nonce: nonce, Data: strings.Repeat("x", blockBytes-1000)}, make([]byte, 32))
 					last = child(theirs.Tip(), "large", tx)

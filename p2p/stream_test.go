@@ -77,7 +77,7 @@ func TestPeersSyncWithAndWithoutCompression(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
 		for _, removed := range []string{syncProtocol, compressedProtocol} {
-			a := start(t, chainOf(t, rules, 50, "a"), nil)
+			a := start(t, fetchedChainOf(t, rules, 50, "a"), nil)
 			a.host.RemoveStreamHandler(protocol.ID(removed))
 			b := start(t, newMemory(rules), nil)
 			b.dial(t, a)

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -31,7 +32,7 @@ func chainOf(t testing.TB, rules *chain.Rules, count int, note string) *memory {
 func TestLateJoinerReceivesOldBlocks(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a := start(t, chainOf(t, rules, 2000, "a"), nil)
+		a := start(t, fetchedChainOf(t, rules, 2000, "a"), nil)
 		late := start(t, newMemory(rules), nil)
 		late.dial(t, a)
 		awaitTip(t, late, a.memory.Tip().Tip.Hash)
@@ -242,7 +243,7 @@ func (panickingReader) RawBlock(chain.Hash) ([]byte, error) { panic("a bug") }
 func TestPanicInHandlerEndsOnlyTheStream(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		m := chainOf(t, rules, 10, "a")
+		m := fetchedChainOf(t, rules, 10, "a")
 		a := start(t, m, panickingReader{m})
 		b := start(t, newMemory(rules), nil)
 		b.dial(t, a)
@@ -292,6 +293,26 @@ func realLedger(t testing.TB, m *memory) *ledger.Ledger {
 
 // TestRealLedgersAgree syncs two forks and an empty node, and then publishes a block before
 // its parent.
+// A node makes an empty block from its header, and only the ledger compares the header with the lack of transactions.
+func TestHeaderThatHidesItsTransactionsIsBlamed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		theirs := chainOf(t, rules, 2, "valid")
+		h := child(theirs.Tip(), "invalid", records(rules, 1)...).Header
+		h.TxCount = 0
+		h.Hash = h.ComputeHash()
+		must(theirs.AddBlocks(chain.Source{}, chain.NewBlock(h, nil)))
+		l := realLedger(t, newMemory(rules))
+		a, liar := start(t, newMemory(rules), l), start(t, theirs, nil)
+		a.dial(t, liar)
+		isBlame := func(e reputation.PeerEvent) bool { return e.Reason == reputation.ReasonBadBlocks }
+		await(t, "the peer to be blamed", func() bool { return slices.ContainsFunc(a.peer(liar).Events, isBlame) })
+		if got := l.Tip().Tip; got.Hash != h.PrevHash {
+			t.Errorf("want only the two valid blocks, got height %d", got.Height)
+		}
+	})
+}
+
 func TestRealLedgersAgree(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	simulate(t, func(t *testing.T) {

@@ -71,13 +71,16 @@ func (l *endless) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, er
 
 // lowWork returns the next header of a chain with as little work as the difficulty rule
 // allows. Its timestamp keeps a difficulty of 1, or is so late that the difficulty falls to a
-// millionth.
+// millionth. It names a transaction that nobody has, because nodes would otherwise have the
+// whole block, and rightly adopt this chain once it has the most work.
 func lowWork(s chain.State, miner chain.Address) chain.Header {
 	params := s.Rules().Params
 	h := s.NextHeader(miner, "", s.Tip.Timestamp+params.BlockIntervalMS/2+1)
 	if h.Difficulty > 1 {
 		h = s.NextHeader(miner, "", s.Tip.Timestamp+80*params.MaxAheadMS())
 	}
+	h.TxCount = 1
+	h.TxRoot = chain.Hash{1}
 	simnet.Grind(&h, 0)
 	return h
 }
@@ -128,9 +131,9 @@ func (f *fork) grow() {
 	}
 }
 
-// valid returns the next block of a valid branch.
+// valid returns the next block of a valid branch. It has a record, because no node asks for an empty block.
 func (f *fork) valid(s chain.State, _ int) *chain.Block {
-	return seal(s.NextHeader(f.bad.address, "", s.Tip.Timestamp+1))
+	return seal(s.NextHeader(f.bad.address, "", s.Tip.Timestamp+1), f.bad.sim.sign(f.bad.record("")))
 }
 
 // Tip implements p2p.Ledger.

@@ -39,16 +39,22 @@ func testParams() chain.Params {
 	}
 }
 
-// extend returns blocks followed by count new ones. note distinguishes branches.
+// extend returns blocks followed by count new ones. note distinguishes branches. Each block has the same transaction,
+// which the test's ledger does not execute, so that it has to be fetched.
 func extend(rules *chain.Rules, blocks []*chain.Block, count int, note string) []*chain.Block {
+	return extendWith(rules, blocks, count, note, transactions(rules, 1, 1)...)
+}
+
+// extendWith is extend with these transactions in each new block.
+func extendWith(rules *chain.Rules, blocks []*chain.Block, count int, note string, txs ...*chain.Transaction) []*chain.Block {
 	blocks = slices.Clone(blocks)
 	state := rules.GenesisState()
 	for i := range len(blocks) + count {
 		if i == len(blocks) {
 			h := state.NextHeader(chain.AddressOf(make([]byte, 32)), note, state.Tip.Timestamp+1)
-			h.TxCount, h.TxRoot = chain.TxSummary(nil)
+			h.TxCount, h.TxRoot = chain.TxSummary(txs)
 			h.Hash = h.ComputeHash()
-			blocks = append(blocks, chain.NewBlock(h, nil))
+			blocks = append(blocks, chain.NewBlock(h, txs))
 		}
 		state = state.Extend(&blocks[i].Header)
 	}

@@ -41,8 +41,8 @@ var (
 // headerSync checks the headers of one peer's chain in memory, from the fork with this
 // node's chain on. Until they carry more work than this node's chain, it keeps only the
 // state after the last one and their number (protocol §8), so cheap headers without end
-// take no memory. From there on it keeps their hashes. One goroutine uses it at a time,
-// and it can go on after a pause.
+// take no memory. From there on it keeps their hashes, and the headers of empty blocks. One
+// goroutine uses it at a time, and it can go on after a pause.
 type headerSync struct {
 	peer      Peer
 	locator   []chain.Hash // of this node's chain at the start
@@ -59,11 +59,11 @@ type headerSync struct {
 	hasPin      bool         // the chain up to state contains the pinned block, or there is none
 	isSuspended bool         // the last attempt has shown a chain without the pinned block
 
-	discarded int          // headers between fork and keptFrom
-	better    bool         // the headers carry more work than this node's chain
-	keptFrom  chain.Hash   // the parent of the first kept header
-	kept      []chain.Hash // in order; taken out by fetch
-	ended     bool         // the peer has no more headers, or all that it claimed are here
+	discarded int           // headers between fork and keptFrom
+	better    bool          // the headers carry more work than this node's chain
+	keptFrom  chain.Hash    // the parent of the first kept header
+	kept      []wantedBlock // in order; taken out by fetch
+	ended     bool          // the peer has no more headers, or all that it claimed are here
 }
 
 // headerResult is how one attempt of a headerSync ended.
@@ -374,7 +374,7 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 		h.better, h.keptFrom = true, header.PrevHash
 	}
 	if h.better {
-		h.kept = append(h.kept, header.Hash)
+		h.keep(header, &s.cfg.Rules.Params)
 	} else {
 		h.discarded++
 	}
@@ -400,15 +400,15 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 }
 
 // refetchDiscarded asks again for the headers between the fork and keptFrom, and returns
-// their hashes. If they lead to keptFrom, they are the ones that were checked.
-func (s *Syncer) refetchDiscarded(ctx context.Context, h *headerSync) ([]chain.Hash, error) {
+// their blocks. If they lead to keptFrom, they are the ones that were checked.
+func (s *Syncer) refetchDiscarded(ctx context.Context, h *headerSync) ([]wantedBlock, error) {
 	again := &headerSync{peer: h.peer, locator: h.locator, better: true} // so that it keeps all
 	for len(again.kept) < h.discarded && !again.ended {
 		if err := s.nextHeaders(ctx, again); err != nil && !errors.Is(err, errTimeSlice) {
 			return nil, err
 		}
 	}
-	if h.discarded > 0 && (len(again.kept) < h.discarded || again.kept[h.discarded-1] != h.keptFrom) {
+	if h.discarded > 0 && (len(again.kept) < h.discarded || again.kept[h.discarded-1].hash != h.keptFrom) {
 		return nil, errReorged
 	}
 	return again.kept[:h.discarded], nil

@@ -17,13 +17,14 @@ const (
 	firstBatch      = 32                     // blocks, while their size and the peer's speed are not known
 	gatherTime      = 100 * time.Millisecond // for more blocks to add at once
 	maxAddBytes     = 4 << 20                // of blocks to add at once: with more, collecting garbage takes longer than the syncs that this saves
+	maxAddBlocks    = 2 * MaxBlocks          // to add at once, the empty ones included
 	batchTime       = time.Second            // that a request should take: slow peers are asked for less
 	forever         = 24 * time.Hour         // callers of wait check their condition again
 )
 
 // blockQueue holds the blocks to fetch. Hashes come in from the headers, batches of them
-// go out to the workers, and the blocks come back in any order and leave in order. It is
-// safe for concurrent use.
+// go out to the workers, and the blocks come back in any order and leave in order, together
+// with the empty ones that need no request (empty.go). It is safe for concurrent use.
 type blockQueue struct {
 	maxBytes int // of blocks that are here and not yet added
 	first    int // blocks of the first batches
@@ -40,6 +41,9 @@ type blockQueue struct {
 	size    int           // their bytes
 	latest  int           // the mean size of the blocks that arrived last
 
+	empty    emptyBlocks
+	gathered portion // fetched blocks that are no longer in batches, and leave the queue next
+
 	perBlock map[peer.ID]time.Duration // that a peer takes for a block
 	senders  []peer.ID                 // of blocks, since the last call of takeSenders
 	failed   []peer.ID                 // that lack the blocks, or did not send them
@@ -55,6 +59,12 @@ type batch struct {
 	asked   map[peer.ID]time.Time // peers that are being asked, and since when
 	last    time.Time             // when the last of them was asked
 	waiting []func()              // called when the blocks are here
+}
+
+// portion is some blocks in the order of their chain.
+type portion struct {
+	blocks []*chain.Block
+	from   peer.ID // that sent the fetched ones; "" if there are none
 }
 
 // newBlockQueue returns an empty queue for blocks of at most largest bytes.
@@ -84,16 +94,24 @@ func (q *blockQueue) wait(ctx context.Context, atMost time.Duration) error {
 	return ctx.Err()
 }
 
-// push adds hashes, and waits while there are too many. It returns false if no more are
+// push adds blocks, and waits while there are too many. It returns false if no more are
 // needed.
-func (q *blockQueue) push(ctx context.Context, hashes []chain.Hash) bool {
+func (q *blockQueue) push(ctx context.Context, blocks []wantedBlock) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.stopped {
-		q.hashes = append(q.hashes, hashes...)
-		q.notify()
+	if q.stopped {
+		return false
 	}
-	for len(q.hashes) > maxQueuedHashes {
+	for _, w := range blocks {
+		if w.empty != nil {
+			q.empty.push(w.empty)
+			continue
+		}
+		q.hashes = append(q.hashes, w.hash)
+		q.empty.fetchedIn++
+	}
+	q.notify()
+	for !q.stopped && (len(q.hashes) > maxQueuedHashes || len(q.empty.waiting) > maxQueuedEmpty) {
 		if q.wait(ctx, forever) != nil {
 			return false
 		}
@@ -105,7 +123,7 @@ func (q *blockQueue) push(ctx context.Context, hashes []chain.Hash) bool {
 func (q *blockQueue) drain(ctx context.Context) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for !q.stopped && (q.adding || len(q.hashes)+len(q.batches) > 0) {
+	for !q.stopped && (q.adding || len(q.hashes)+len(q.batches)+len(q.gathered.blocks)+len(q.empty.waiting) > 0) {
 		if q.wait(ctx, forever) != nil {
 			return false
 		}
@@ -326,7 +344,7 @@ func (q *blockQueue) isLackedBy(peers []Peer) bool {
 func (q *blockQueue) arrived() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.blocks
+	return q.blocks + q.empty.arrived
 }
 
 // beingAsked returns those of some peers that are being asked for blocks, or none if one of them has failed.
@@ -368,43 +386,75 @@ func (q *blockQueue) expectsMore() bool {
 			return !q.stopped
 		}
 		blocks, size = blocks+len(b.blocks), size+b.size
-		if b.from != q.batches[0].from || q.full(blocks, size) {
+		if b.from != q.batches[0].from || q.full(blocks+q.empty.countWith(blocks), size) {
 			return false
 		}
 	}
 	return !q.stopped && (len(q.hashes) > 0 || !q.ended)
 }
 
-// next waits for the oldest blocks and removes them from the queue: as many as one peer has
-// sent without a gap, up to a limit. While the ledger adds them, more arrive, and the
-// larger the batches are, the less often the disk syncs, and the less memory the database
-// takes. So it waits a moment for more. It returns false if there are no more.
-func (q *blockQueue) next(ctx context.Context) (*batch, bool) {
+// next waits for the oldest blocks, and removes as many from the queue as the ledger adds at a
+// time. It returns false if there are no more.
+func (q *blockQueue) next(ctx context.Context) (portion, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.adding = false
 	q.notify()
-	for len(q.batches) == 0 || q.batches[0].missing() {
-		if len(q.batches) == 0 && (q.stopped || q.ended && len(q.hashes) == 0) || q.wait(ctx, forever) != nil {
-			return nil, false
+	for len(q.gathered.blocks) == 0 && !q.empty.isNext() {
+		hasOldest := len(q.batches) > 0 && !q.batches[0].missing()
+		isOver := len(q.batches) == 0 && (q.stopped || q.ended && len(q.hashes) == 0)
+		if hasOldest {
+			q.gather(ctx)
+		} else if isOver || q.wait(ctx, forever) != nil {
+			return portion{}, false
 		}
 	}
+	q.adding = true
+	q.notify()
+	return q.merge(), true
+}
+
+// gather moves the oldest batches to gathered: as many as one peer has sent without a gap, up to a
+// limit. While the ledger adds blocks, more arrive, and the more it adds at once, the less often the
+// disk syncs, and the less memory the database takes. So it waits a moment for more. The caller holds mu.
+func (q *blockQueue) gather(ctx context.Context) {
 	for due := time.Now().Add(gatherTime); q.expectsMore(); {
 		if left := time.Until(due); left <= 0 || q.wait(ctx, left) != nil {
 			break
 		}
 	}
-	all := &batch{from: q.batches[0].from}
+	all := portion{from: q.batches[0].from}
+	size := 0
 	for len(q.batches) > 0 {
 		b := q.batches[0]
-		if b.missing() || b.from != all.from || q.full(len(all.blocks), all.size) {
+		if b.missing() || b.from != all.from || q.full(len(all.blocks), size) {
 			break
 		}
-		all.hashes, all.blocks, all.size = append(all.hashes, b.hashes...), append(all.blocks, b.blocks...), all.size+b.size
+		all.blocks = append(all.blocks, b.blocks...)
+		size += b.size
 		q.batches = slices.Delete(q.batches, 0, 1) // slicing would keep its blocks in memory
 	}
-	q.bytes -= all.size
-	q.adding = true
-	q.notify()
-	return all, true
+	q.bytes -= size
+	q.gathered = all
+}
+
+// merge removes the next gathered and empty blocks from the queue. The empty ones that do not fit stay
+// there, and count against its limit, so that no further headers are fetched for them. The caller holds mu.
+func (q *blockQueue) merge() (p portion) {
+	taken := 0
+	for len(p.blocks) < maxAddBlocks {
+		if q.empty.isNext() {
+			p.blocks = append(p.blocks, q.empty.pop())
+			continue
+		}
+		if taken == len(q.gathered.blocks) {
+			break
+		}
+		p.blocks = append(p.blocks, q.gathered.blocks[taken])
+		p.from = q.gathered.from
+		taken++
+		q.empty.fetchedOut++
+	}
+	q.gathered.blocks = slices.Delete(q.gathered.blocks, 0, taken)
+	return p
 }

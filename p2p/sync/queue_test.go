@@ -34,16 +34,18 @@ func deliver(t *testing.T, blocks []*chain.Block, adding time.Duration, senders 
 	d := delivery{used: map[int]int{}, asked: map[int]int{}}
 	var mu sync.Mutex // guards d.asked
 	var hashes, got []chain.Hash
+	var queued []wantedBlock
 	byHash := map[chain.Hash]*chain.Block{}
 	for _, b := range blocks {
 		hashes = append(hashes, b.Hash)
+		queued = append(queued, wantedBlock{hash: b.Hash})
 		byHash[b.Hash] = b
 	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	q := newBlockQueue(32<<20, 20_000)
-	if !q.push(ctx, hashes) {
+	if !q.push(ctx, queued) {
 		t.Fatal("want the queue to accept hashes")
 	}
 	q.end()
@@ -83,7 +85,9 @@ func deliver(t *testing.T, blocks []*chain.Block, adding time.Duration, senders 
 			break
 		}
 		d.used[ids[b.from]] += len(b.blocks)
-		got = append(got, b.hashes...)
+		for _, block := range b.blocks {
+			got = append(got, block.Hash)
+		}
 		time.Sleep(adding)
 	}
 	d.took = time.Since(began)
@@ -151,7 +155,7 @@ func TestLastBatchOfSlowPeerIsRequestedTwice(t *testing.T) {
 func TestBlocksThatArriveSoonAreAddedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newBlockQueue(32<<20, 32<<20) // the first requests are for one block
-		q.push(t.Context(), make([]chain.Hash, 2))
+		q.push(t.Context(), make([]wantedBlock, 2))
 		q.end()
 		go func() {
 			for range 2 {
@@ -169,7 +173,7 @@ func TestBlocksThatArriveSoonAreAddedTogether(t *testing.T) {
 // Otherwise they fill the heap, and a node near its limit spends its time on collecting garbage.
 func TestQueueLetsGoOfBlocksThatLeftIt(t *testing.T) {
 	q := newBlockQueue(32<<20, 32<<20) // the first requests are for one block
-	q.push(t.Context(), make([]chain.Hash, 2))
+	q.push(t.Context(), make([]wantedBlock, 2))
 	q.end()
 	first, _, _ := q.reserve(t.Context(), "a")
 	second, _, _ := q.reserve(t.Context(), "b")
