@@ -1,10 +1,8 @@
 package system_test
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -69,42 +67,5 @@ func TestTutorialOnPaymentsAsWritten(t *testing.T) {
 	}
 	if !strings.Contains(commands, "2 payments: 2 settled") {
 		t.Errorf("the commands have printed\n%s", commands)
-	}
-}
-
-// BenchmarkPaymentList signs lists of payments with the command, and settles them on a development chain.
-// The time for each payment must not grow with the list.
-func BenchmarkPaymentList(b *testing.B) {
-	for _, count := range []int{1000, 10_000, 100_000} {
-		for _, timed := range []string{"sign", "settle"} {
-			b.Run(fmt.Sprintf("%s/%d", timed, count), func(b *testing.B) {
-				for b.Loop() {
-					b.StopTimer()
-					m := newDevMachine(b)
-					n := m.start("")
-					writePaymentList(b, filepath.Join(m.root, "list.csv"), count)
-					steps := map[string]string{"sign": "send --list list.csv --key alice --out list.jsonl", "settle": "chain submit list.jsonl --wait"}
-					if timed == "settle" {
-						n.run(steps["sign"])
-					}
-					b.StartTimer()
-					n.run(steps[timed])
-					b.StopTimer()
-					n.stop(os.Interrupt)
-					b.StartTimer()
-				}
-				b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*count), "µs/payment")
-			})
-		}
-	}
-}
-
-func writePaymentList(b *testing.B, path string, count int) {
-	list := []byte("address,amount,text\n")
-	for i := range count {
-		list = fmt.Appendf(list, "%s,1,wages %d\n", []string{"bob", "carol"}[i%2], i)
-	}
-	if err := os.WriteFile(path, list, 0o600); err != nil {
-		b.Fatal(err)
 	}
 }
