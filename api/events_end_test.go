@@ -102,13 +102,25 @@ func TestStreamIsReplacedWhateverItsClientDoes(t *testing.T) {
 	}
 }
 
-func TestThe257thStreamEndsTheOldestWithCode1001(t *testing.T) {
-	url, _ := serve(t, newNode(t))
+func TestLimitOfStreamsGrowsWithThatOfConnections(t *testing.T) {
+	for connections, want := range map[int]int{96: 256, 384: 256, 768: 512, 4096: 1024} {
+		if got := streamLimit(connections); got != want {
+			t.Errorf("%d connections: want %d streams, got %d", connections, want, got)
+		}
+	}
+}
+
+func TestThe257thStreamOfASmallMachineEndsTheOldestWithCode1001(t *testing.T) {
+	s := New(newNode(t).Node, Config{})
+	s.limits = newLimits(minStreams)
+	server := httptest.NewServer(s)
+	t.Cleanup(server.Close)
+	url := server.URL
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var oldest *websocket.Conn
 	closed := make(chan error, 1)
-	for i := range maxStreams + 1 {
+	for i := range minStreams + 1 {
 		conn, _, err := websocket.Dial(ctx, url+eventsPath, nil)
 		if err != nil {
 			t.Fatalf("stream %d: %v", i+1, err)

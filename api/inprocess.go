@@ -14,7 +14,7 @@ import (
 // Serve. It has the server's token and limits of its own, and it may always read. End its calls before you close the node.
 func (s *Server) Client() *client.Client {
 	own := *s
-	own.limits = newLimits(maxStreams) // when Serve ends, it waits for all of the server's slots and keeps them
+	own.limits = defaultLimits() // when Serve ends, it waits for all of the server's slots and keeps them
 	server := &http.Server{Handler: &own, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()

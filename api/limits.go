@@ -21,7 +21,8 @@ import (
 const (
 	maxRequests       = 64 // as many again for receipts, and for those that are expected
 	maxWrites         = 32 // requests with a body; as many again with a large one
-	maxStreams        = 256
+	minStreams        = 256
+	maxStreams        = 1024
 	maxProbes         = 16 // health checks and metrics
 	addrShare         = 4  // one address gets a quarter of the slots
 	maxQueueing       = 5 * time.Second
@@ -39,6 +40,14 @@ type limits struct {
 	bodies, work *memoryLimiter // see requestMemory
 	compressing  chan struct{}  // holds one for each response that is being compressed
 	connections  int
+}
+
+// streamLimit returns how many event streams fit beside the other requests into a number of connections.
+func streamLimit(connections int) int { return min(max(connections/3*2, minStreams), maxStreams) }
+
+// defaultLimits returns the limits for this machine.
+func defaultLimits() limits {
+	return newLimits(streamLimit(min(defaults.APIMemory(heapLimit(), defaults.Memory()).Connections, httpguard.ConnectionLimit())))
 }
 
 func newLimits(streams int) limits {

@@ -99,7 +99,7 @@ func limitsTable(t *testing.T) string {
 	row("reads", "503", "%d, as many again for receipts, and as many for receipts with [`expect=true`](http-api.md#get-and-check-a-receipt)", maxRequests)
 	row("requests with a body", "429 for transactions, and otherwise 503", "%d of up to %d KiB, and %d larger ones", maxWrites, maxSmallBody>>10, maxWrites)
 	row("the share of one remote address in each of these", "as above", "%d %%", 100/addrShare)
-	row("event streams", "the oldest stream of the address with the most ends", "%d", maxStreams)
+	row("event streams", "the oldest stream of the address with the most ends", "two thirds of the connections, but from %d to 1,024", minStreams)
 	least := defaults.APIMemory(0, 0)
 	row("memory for large request bodies", "429", "3/16 of the heap size in the node's [profile](configuration.md#profiles), and at least %d MiB",
 		least.Bodies>>20)

@@ -130,7 +130,7 @@ func New(n *node.Node, cfg Config) *Server {
 // newServer puts the API's permissions, limits and metrics around a handler.
 func newServer(cfg Config, handler http.Handler) *Server {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler, serving: &serving{}}
+	s := &Server{log: log, access: newAccess(cfg), limits: defaultLimits(), handler: handler, serving: &serving{}}
 	s.access.cors = httpguard.NewOrigins(cfg.CORSOrigins, exposedHeaders(), log)
 	s.metrics = s.registerMetrics()
 	return s

@@ -83,11 +83,15 @@ func printAccountHistory(out *printer, h accountHistory) {
 
 // historyNotes returns the lines below the table, which explain its rows and say what it leaves out.
 func historyNotes(h accountHistory, rows []payments.Entry, hasMore bool) (notes []string) {
-	if slices.ContainsFunc(rows, func(e payments.Entry) bool { return e.IsReverted }) {
+	hasReverted := slices.ContainsFunc(rows, func(e payments.Entry) bool { return e.IsReverted })
+	if hasReverted {
 		notes = append(notes, "A reorg has undone each reverted entry. To see its state, run lp2pnode tx ID.")
 	}
 	if len(rows) == 0 && h.MayLackReverted {
 		notes = append(notes, fmt.Sprintf("A reorg may have reverted one, because %s.", payments.SearchLimits()))
+	}
+	if hasReverted && !hasMore && h.MayLackReverted {
+		notes = append(notes, fmt.Sprintf("Reorgs may have reverted more, because %s.", payments.SearchLimits()))
 	}
 	if h.Unsearched > 0 {
 		notes = append(notes, fmt.Sprintf("The node has not listed %s, so some may be missing here.", count(h.Unsearched, "pending transaction")))

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// parallelAccounts is how many receivers of a list the command asks about at a time.
-	parallelAccounts = 16
+	// parallelAccounts is how many receivers of a list the command asks about at a time. It keeps so many connections open.
+	parallelAccounts = 8
 	// maxNamedReceivers is how many unused receivers of a list get a warning of their own.
 	maxNamedReceivers = 10
 )

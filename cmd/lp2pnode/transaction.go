@@ -81,6 +81,9 @@ what has become of it.`,
 			w.timeout, w.final = timeout, confirmations == client.UntilFinal
 			status, err = w.wait(ctx, confirmations, waitText(confirmations))
 			if _, isDropped := errors.AsType[*client.DroppedError](err); isDropped || errors.Is(err, errStillUnknown) {
+				if lost, _ := payments.FindLost(ctx, node, id.String()); len(lost) > 0 && lost[0].Amount > 0 {
+					advised = advised.ForPayment()
+				}
 				return withAdvice(err)
 			}
 		} else {

@@ -17,9 +17,9 @@ import (
 // maxConnections bounds the memory of connections, however many files the process may open.
 const maxConnections = 4096
 
-// connectionLimit returns how many connections the API keeps open. Of 1,024 files it takes 384. That
+// ConnectionLimit returns how many connections the API keeps open. Of 1,024 files it takes 384. That
 // leaves 256 for the store, 256 for peers, and 128 for everything else.
-func connectionLimit() int { return int(max(1, min(openFileLimit()/8*3, maxConnections))) }
+func ConnectionLimit() int { return int(max(1, min(openFileLimit()/8*3, maxConnections))) }
 
 // connState is what a connection does. If the API is full, it closes those of the first state first.
 type connState int
@@ -62,12 +62,12 @@ type connections struct {
 // LimitConnections returns the listener that server has to serve. It sets the server's hooks.
 // Connections take at most three eighths of the files that the process may open.
 func LimitConnections(server *http.Server, l net.Listener, log *slog.Logger) net.Listener {
-	return limitConnections(server, l, connectionLimit, log)
+	return limitConnections(server, l, ConnectionLimit, log)
 }
 
 // LimitConnectionsTo is LimitConnections for a server that has memory for only so many connections.
 func LimitConnectionsTo(server *http.Server, l net.Listener, most int, log *slog.Logger) net.Listener {
-	return limitConnections(server, l, func() int { return min(connectionLimit(), most) }, log)
+	return limitConnections(server, l, func() int { return min(ConnectionLimit(), most) }, log)
 }
 
 func limitConnections(server *http.Server, l net.Listener, limit func() int, log *slog.Logger) net.Listener {
