@@ -16,7 +16,8 @@ import (
 const mineDescription = `This route is for tests. The node mines a block with the waiting transactions, or else up to count empty
 blocks, and responds with them when they are on its disk. Ask again for the rest, with the last block as the parent. If the
 response has no block, mine a template instead. That is so at a difficulty above 1000, and under a limit of the hash rate on a
-chain that adjusts its difficulty. With peers or guests, the node keeps to the pace at which a guest reads blocks.
+chain that adjusts its difficulty. With guests, the node keeps to the pace at which they read blocks. With peers it does
+so too, and mines only one block for each request.
 
 Repeating a request adds nothing. The latest one gets its blocks again, and any other whose parent is not the tip gets status 409
 with the code not_tip. The other problems are those of GET /v1/template.`

@@ -95,7 +95,11 @@ func TestGuestOfTheNodeOrOfItsPeerMissesNoBlockOnDemand(t *testing.T) {
 			}()
 			const wanted = 1100
 			for left := wanted; left > 0; {
-				left -= demand(t, n.Node.Node, min(left, 1000))
+				mined := demand(t, n.Node.Node, min(left, 1000))
+				if isAtPeer && mined != 1 {
+					t.Fatalf("want one block at a time beside a peer, got %d", mined)
+				}
+				left -= mined
 			}
 			time.Sleep(time.Minute)
 			if got := received.Load(); got != wanted {

@@ -4,23 +4,13 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/guests"
 )
 
-// burstPause lies between two published blocks of a burst. Peers validate messages in parallel, which could swap two of
-// them, and a reader drops what exceeds its short queue.
-const burstPause = 4 * time.Millisecond
-
-func newBurstLimiter() *rate.Limiter {
-	return rate.NewLimiter(rate.Every(guests.BlockTime), guests.MaxBurst)
-}
-
 // AwaitBurst waits until the caller may add blocks all at once without making a guest miss some, and returns how many, which
-// is between 1 and wanted. A node without peers and guests may add them all. The node sees how far its own guests are, but
-// not those of its peers, so with peers it keeps to the pace at which a guest reads. The only error is that of ctx.
+// is between 1 and wanted. A node without peers and guests may add them all. With peers it may add only one, because a peer
+// would fetch the rest of a burst by sync, and relay none of them to its readers. The only error is that of ctx.
 func (n *Network) AwaitBurst(ctx context.Context, wanted int) (int, error) {
 	var own []*guests.Guest
 	n.mu.Lock()
@@ -28,30 +18,26 @@ func (n *Network) AwaitBurst(ctx context.Context, wanted int) (int, error) {
 		own = append(own, r.guest)
 	}
 	n.mu.Unlock()
-	hasPeers := len(n.NodesAndReaders()) > 0
-	if len(own) == 0 && !hasPeers {
-		return wanted, nil
-	}
-	count := min(wanted, guests.MaxBurst)
-	if hasPeers {
-		if err := n.bursts.WaitN(ctx, count); err != nil {
-			return 0, err
-		}
+	count := wanted
+	if len(n.NodesAndReaders()) > 0 {
+		count = 1
+	} else if len(own) > 0 {
+		count = min(wanted, guests.MaxBurst)
 	}
 	guests.AwaitRoom(ctx, own, count)
 	return count, ctx.Err()
 }
 
-// PublishBurst is PublishBlock for the blocks that AwaitBurst has allowed, parents first.
+// PublishBurst is PublishBlock for the blocks that AwaitBurst has allowed, parents first. The node cannot see how far the
+// guests of its peers are, so with peers it returns only after the time that a guest needs for a block.
 func (n *Network) PublishBurst(ctx context.Context, blocks []*chain.Block) error {
-	hasPeers := len(n.NodesAndReaders()) > 0
-	for i, b := range blocks {
-		if hasPeers && i > 0 {
-			time.Sleep(burstPause)
-		}
+	for _, b := range blocks {
 		if err := n.PublishBlock(ctx, b); err != nil {
 			return err
 		}
+	}
+	if len(n.NodesAndReaders()) > 0 {
+		time.Sleep(guests.BlockTime)
 	}
 	return nil
 }

@@ -79,8 +79,8 @@ func TestHistoryOfLargePaymentsFitsAScreen(t *testing.T) {
 }
 
 func checkHistoryFitsAScreen(t *testing.T, text string) {
-	h := accountHistory{Account: &client.Account{Address: someAddress}, HasMore: true, Unsearched: 7, limit: defaultHistoryRows}
-	h.Reverted = []payments.Entry{{Kind: client.HistorySent, Counterparty: someAddress, IsReverted: true}}
+	reverted := []payments.Entry{{Kind: client.HistorySent, Counterparty: someAddress, IsReverted: true}}
+	h := accountHistory{Account: &client.Account{Address: someAddress}, Reverted: reverted, HasMore: true, Unsearched: 7, limit: defaultHistoryRows}
 	for range defaultHistoryRows - 1 {
 		h.Entries = append(h.Entries, payments.Entry{
 			Kind: client.HistoryReceived, Counterparty: someAddress, Amount: 1<<53 - 1, Fee: 100_000, IsPending: true, IsStranded: true, Data: text,

@@ -29,7 +29,7 @@ unless you pass --max-hashrate. Without the node's API token, it mines an empty 
 The block does not reach the node until you pass it to lp2pnode chain submit. Do that at once,
 because the block ends up on a side branch if another miner extends the chain first. With --blocks,
 the command needs the token, and submits each block itself, or at a difficulty of at most 1,000
-lets the node mine them. --json then prints one block per line.
+lets a node without peers mine them. --json then prints one block per line.
 
 To cause a reorg, add --parent. The blocks are then empty, and begin after that older block. The node
 switches to them once they have more work than its chain, and the reverted transactions return to
@@ -137,14 +137,14 @@ func (c *cli) miningHashrate(ctx context.Context, node *client.Client, status *c
 	return status.MaxHashrate, nil
 }
 
-// addBlocks adds blocks until so many have joined the best chain. Without a limit of the hash rate, the node mines as
-// many of them as it is willing to, and the command mines the rest.
+// addBlocks adds blocks until so many have joined the best chain. Without a limit of the hash rate, a node without peers
+// mines as many of them as it is willing to, and the command mines the rest. A node with peers would be slower than the command.
 func (m *mineCommand) addBlocks(ctx context.Context, wanted uint64) error {
 	next, err := m.templates(ctx)
 	if err != nil {
 		return adviseSubmitter(ctx, m.node, err)
 	}
-	if m.hashrate == 0 {
+	if m.hashrate == 0 && m.status.Peers == 0 {
 		wanted, err = singleblock.Demand(ctx, m.node, next, wanted, m.showBlocks)
 		if err != nil {
 			return err

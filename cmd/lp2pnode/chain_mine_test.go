@@ -386,3 +386,27 @@ func TestInterruptEndsBothSidesOfThePipeSilently(t *testing.T) {
 		interrupt()
 	}
 }
+
+func TestCommandMinesByItselfAtANodeWithPeers(t *testing.T) {
+	for peers, wantDemands := range []int32{1, 0} {
+		var demands atomic.Int32
+		var u *blockUser
+		u = newBlockUser(t, nil, func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/v1/admin/blocks" {
+				demands.Add(1)
+			}
+			if r.URL.Path != "/v1/status" {
+				return false
+			}
+			answer := httptest.NewRecorder()
+			api.New(u.node, api.Config{}).ServeHTTP(answer, r)
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = io.WriteString(w, strings.Replace(answer.Body.String(), `"peers":0`, fmt.Sprintf(`"peers":%d`, peers), 1))
+			return true
+		})
+		u.run("", "chain mine --blocks 3", exitSuccess, "mined block 3")
+		if got := demands.Load(); got != wantDemands {
+			t.Errorf("%d peers: want %d requests for blocks on demand, got %d", peers, wantDemands, got)
+		}
+	}
+}

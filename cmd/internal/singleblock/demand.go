@@ -12,8 +12,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// demandTries is how often a request is sent if it stays unclear whether the node has carried it out.
-const demandTries = 3
+const (
+	// demandTries is how often a request is sent if it stays unclear whether the node has carried it out, and how often
+	// in a row another miner may be faster.
+	demandTries = 3
+	// answerGrace is how long an interrupted request may still take, so that the user learns of its blocks.
+	answerGrace = time.Second
+)
 
 // Demand lets the node mine blocks itself, which is far cheaper than a template for each, and passes them to added as they
 // are stored. next names the tip, the payee and the text. Demand returns how many of the wanted blocks are still missing,
@@ -21,7 +26,10 @@ const demandTries = 3
 func Demand(ctx context.Context, node *client.Client, next Source, wanted uint64, added func(...*chain.Block) error) (missing uint64, err error) {
 	request := client.MineRequest{Key: rand.Text()}
 	isTipKnown := false
-	for wanted > 0 {
+	for lostRaces := 0; wanted > 0 && lostRaces < demandTries; {
+		if err := ctx.Err(); err != nil {
+			return wanted, err
+		}
 		if !isTipKnown {
 			template, err := next(ctx)
 			if err != nil {
@@ -35,8 +43,10 @@ func Demand(ctx context.Context, node *client.Client, next Source, wanted uint64
 		blocks, refusal, err := demandOnce(ctx, node, request)
 		if refusal != nil && refusal.Code == client.ProblemNotTip { // Another miner was faster.
 			isTipKnown = false
+			lostRaces++
 			continue
 		}
+		lostRaces = 0
 		if len(blocks) == 0 {
 			return wanted, err
 		}
@@ -47,14 +57,18 @@ func Demand(ctx context.Context, node *client.Client, next Source, wanted uint64
 			return wanted, err
 		}
 	}
-	return 0, nil
+	return wanted, nil
 }
 
 // demandOnce returns the blocks of a request, or the refusal that shows that it has added none. After any other failure,
 // the node may have added them, so it repeats the request, which then returns them. A refusal of the repetition says
 // nothing about the first try.
 func demandOnce(ctx context.Context, node *client.Client, request client.MineRequest) ([]*chain.Block, *client.Problem, error) {
-	blocks, first := node.MineBlocks(ctx, request)
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(answerGrace, cancel) })
+	defer stop()
+	blocks, first := node.MineBlocks(lasting, request)
 	if first == nil {
 		return blocks, nil, nil
 	}
