@@ -48,10 +48,10 @@ func (g *gossip) mayWait(h *chain.Header) bool {
 
 // awaitParent reports whether the parent of a block is stored within orphanWait. If a round trip takes
 // longer than a slot, a new block appears during each request, so a node that dropped all orphans would
-// never get back to following gossip. Orphans occupy at most a quarter of the topic's validators.
+// never get back to following gossip. Orphans occupy at most a quarter of the topic's concurrent checks.
 func (g *gossip) awaitParent(ctx context.Context, h *chain.Header) bool {
 	defer g.orphans.Add(-1)
-	if g.orphans.Add(1) > g.topics[topicBlocks].maxValidators/4 {
+	if g.orphans.Add(1) > g.topics[topicBlocks].maxChecks/4 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, orphanWait)
@@ -77,7 +77,7 @@ func (g *gossip) awaitStored(ctx context.Context, hash chain.Hash) bool {
 
 // fetchParent tries to get the parent of a block from the block's sender, which takes one
 // round trip. It fetches one parent at a time from each known peer, and one from all others
-// together, so that orphans cannot occupy all validators.
+// together, so that orphans cannot occupy all concurrent checks.
 func (g *gossip) fetchParent(ctx context.Context, from peer.ID, h *chain.Header) {
 	if g.n.client.IsSlow(from) {
 		return // The parent would not arrive in time, and sync fetches it anyway.

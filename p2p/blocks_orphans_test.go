@@ -12,7 +12,7 @@ func TestOrphansWaitOnlyInLimitedNumberAndTime(t *testing.T) {
 		rules := testRules(t, "one")
 		a := start(t, newMemory(rules), nil)
 		parent := child(rules.GenesisState(), "parent")
-		limit := blockValidators(rules.Params) / 4
+		limit := blockCheckLimit(rules.Params) / 4
 		results := make(chan bool, limit+1)
 		wait := func(prev chain.Hash) { results <- a.gossip.awaitParent(t.Context(), &chain.Header{PrevHash: prev}) }
 		go wait(parent.Hash)

@@ -64,7 +64,7 @@ func (c *blockChecks) watch(hash chain.Hash) (running bool, ended <-chan struct{
 }
 
 // checkHeaderAfterParent is Ledger.CheckHeader, but gives a parent that is on its way the time to arrive. Only blocks
-// that a validator has signed may wait, so that strangers cannot occupy the validators of the topic.
+// that a validator has signed may wait, so that strangers cannot occupy the topic's concurrent checks.
 func (g *gossip) checkHeaderAfterParent(ctx context.Context, h *chain.Header) error {
 	l := g.n.ledger
 	if !g.n.hasPairs() || l.Final().Validators[h.Miner] == 0 {

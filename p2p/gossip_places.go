@@ -41,7 +41,7 @@ func (c *peerCounts) add(id peer.ID, change int) int {
 
 // freePlaces returns how many more messages of a peer the node validates in a topic now.
 func (g *gossip) freePlaces(t *topic, from peer.ID) int {
-	free := int(t.maxValidators - t.validating.Load())
+	free := int(t.maxChecks - t.validating.Load())
 	if free < reservedPlaces && g.n.isKnown(from) {
 		return max(free, reservedPlaces-t.byPeer.add(from, 0))
 	}
@@ -49,7 +49,7 @@ func (g *gossip) freePlaces(t *topic, from peer.ID) int {
 }
 
 // occupyPlace charges a message to its sender's rate and places, until release is called. The topic's own count has
-// included the message since tracer.ValidateMessage, so that inspect also sees those whose validator has not started yet.
+// included the message since tracer.ValidateMessage, so that inspect also sees those whose check has not started yet.
 func (g *gossip) occupyPlace(name string, from peer.ID) (release func()) {
 	t := g.topics[name]
 	t.byPeer.add(from, 1)

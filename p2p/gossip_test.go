@@ -298,7 +298,7 @@ func TestPeerAgentIsPlainText(t *testing.T) {
 func TestLargerBlocksHaveFewerValidators(t *testing.T) {
 	t.Parallel()
 	for size, want := range map[uint64]int{20_000: 64, 1 << 20: 64, 2 << 20: 32, 8 << 20: 8, 64 << 20: 4} {
-		if got := blockValidators(chain.Params{MaxBlockBytes: size}); got != want {
+		if got := blockCheckLimit(chain.Params{MaxBlockBytes: size}); got != want {
 			t.Errorf("blocks of %d bytes: got %d validators, want %d", size, got, want)
 		}
 	}
@@ -353,7 +353,7 @@ func TestBlocksDroppedByBusyLedgerAreFetchedAtOnce(t *testing.T) {
 		a.dial(t, b)
 		awaitMesh(t, a, b)
 		var last *chain.Block
-		for i := range blockValidators(rules.Params) + 10 {
+		for i := range blockCheckLimit(rules.Params) + 10 {
 			last = a.mine(t, 1, "a")
 			if err := a.PublishBlock(t.Context(), last); err != nil {
 				t.Fatal(err)
@@ -437,10 +437,10 @@ func TestFullValidationQueueDelaysNoOtherMessages(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for i := range blockValidators(rules.Params) {
+		for i := range blockCheckLimit(rules.Params) {
 			publish(a, child(rules.GenesisState(), strconv.Itoa(i)))
 		}
-		await(t, "all validators to be busy", func() bool { return int(s.validating.Load()) == blockValidators(rules.Params) })
+		await(t, "the limit of concurrent checks to be reached", func() bool { return int(s.validating.Load()) == blockCheckLimit(rules.Params) })
 		for range excess {
 			publish(a, a.mine(t, 1, "excess"))
 		}

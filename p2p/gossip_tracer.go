@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// tracer gets events of GossipSub that validators do not see.
+// tracer gets events of GossipSub that the topic validator does not see.
 type tracer struct {
 	silentTracer
 	g *gossip
@@ -94,7 +94,7 @@ func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
 			t.g.n.refreshStatus(m.ReceivedFrom, 0) // its status wakes sync, which fetches the block
 		}
 	case pubsub.RejectBlacklstedPeer: // The ban says why.
-	case pubsub.RejectValidationFailed, pubsub.RejectValidationIgnored: // The validator has counted them.
+	case pubsub.RejectValidationFailed, pubsub.RejectValidationIgnored: // The topic validator has counted them.
 	default:
 		why := cmp.Or(rejections[reason], dropReason{name: reputation.Reason(reason)})
 		t.g.countRejection(m.GetTopic(), string(why.name), m.ReceivedFrom)
