@@ -61,11 +61,7 @@ func (l *logger) warning(text string) []byte {
 type libraryLog struct{ *slog.Logger }
 
 func (l libraryLog) Write(line []byte) (int, error) {
-	text, level := strings.TrimSpace(string(line)), slog.LevelInfo
-	if strings.Contains(text, "mdns:") || strings.Contains(text, "zeroconf") { // repeated for some adapters of Windows
-		level = slog.LevelDebug
-	}
-	l.Log(context.Background(), level, "library", "text", text)
+	l.Info("library", "text", strings.TrimSpace(string(line)))
 	return len(line), nil
 }
 

@@ -127,12 +127,12 @@ func TestOnlyWarningsAreLoggedBeforeTheBanner(t *testing.T) {
 }
 
 func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
-	var out strings.Builder
-	libraries := libraryLog{slog.New(slog.NewTextHandler(&out, nil))}
-	fmt.Fprintln(libraries, "[WARN] mdns: Failed to set multicast interface")
-	fmt.Fprintln(libraries, "another line")
-	if got := out.String(); strings.Contains(got, "mdns") || !strings.Contains(got, `text="another line"`) {
-		t.Errorf("want only the other line at level info, got %q", got)
+	for level, isShown := range map[slog.Level]bool{slog.LevelInfo: true, slog.LevelWarn: false} {
+		var out strings.Builder
+		fmt.Fprintln(libraryLog{slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: level}))}, "a line")
+		if got := out.String(); strings.Contains(got, `text="a line"`) != isShown {
+			t.Errorf("level %s: want the line shown: %t, got %q", level, isShown, got)
+		}
 	}
 }
 
