@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -162,7 +163,7 @@ func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
 	cfg := onDisk(mem)
 	cfg.MembersOnly = true
 	n := nodetest.Start(t, cfg)
-	errVotes := store.WriteFile(mem, "/data/votes", []byte("cast"))
+	errVotes := datadir.Replace(mem, "/data/votes", []byte("cast"))
 	_, err := n.Backup(t.Context(), "/backup", nil)
 	older := fileText(t, mem, "/data/members.json")
 	if err := errors.Join(errVotes, err, n.Admission().Members().Add(chain.AddressOf(make([]byte, 32)))); err != nil {
@@ -188,7 +189,7 @@ func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
 	if got := fileText(t, mem, "/data/votes"); got != "cast" {
 		t.Errorf("the votes became %q", got)
 	}
-	for _, damage := range []func(string) error{func(path string) error { return store.WriteFile(mem, path, []byte(older[9:])) }, mem.Remove} {
+	for _, damage := range []func(string) error{func(path string) error { return datadir.Replace(mem, path, []byte(older[9:])) }, mem.Remove} {
 		if err := damage("/backup/members.json"); err != nil {
 			t.Fatal(err)
 		}
@@ -254,12 +255,12 @@ func TestRestoreNamesTheSmallFileWithAFlippedBit(t *testing.T) {
 		for i := range min(len(content), 2000) {
 			flipped := slices.Clone(content)
 			flipped[i] ^= 1 << (i % 8)
-			errWrite := store.WriteFile(disk, path, flipped)
+			errWrite := datadir.Replace(disk, path, flipped)
 			if _, err := node.QuickRestore(t.Context(), disk, "/backup", "/restored", nil); err == nil || !strings.Contains(err.Error(), path) {
 				t.Fatalf("byte %d: want an error that names %s, got %v, %v", i, path, err, errWrite)
 			}
 		}
-		if err := store.WriteFile(disk, path, content); err != nil {
+		if err := datadir.Replace(disk, path, content); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -300,7 +301,7 @@ func TestBackupDoesNotDependOnHiddenFilesOfTheSystem(t *testing.T) {
 	mem := vfs.NewMem()
 	n := nodetest.Start(t, onDisk(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpList && op.Path == "/backup/chain" {
-			_ = store.WriteFile(mem, hidden, []byte("attributes")) // the directory may not exist yet
+			_ = datadir.Replace(mem, hidden, []byte("attributes")) // the directory may not exist yet
 		}
 		return nil
 	}))))

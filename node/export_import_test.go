@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -29,7 +29,7 @@ func TestExportOfARunningValidatorReplacesItsLostChain(t *testing.T) {
 	final := n.Ledger().Final()
 	err = n.Export(t.Context(), &blocks, &finality, nil)
 	n.Stop()
-	if err := errors.Join(err, mem.RemoveAll("/data/chain"), store.WriteFile(mem, "/data/votes.old", []byte("cast"))); err != nil {
+	if err := errors.Join(err, mem.RemoveAll("/data/chain"), datadir.Replace(mem, "/data/votes.old", []byte("cast"))); err != nil {
 		t.Fatal(err)
 	}
 	d, err := node.OpenDirectory(cfg, node.Create)

@@ -18,7 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 
-	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -83,7 +83,7 @@ func TestDamagedSecretIsReportedWithFileAndFix(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
 			for _, file := range []string{keyFile, tokenFile} {
-				if err := store.WriteFile(fs, fs.PathJoin("/", file), []byte(text)); err != nil {
+				if err := datadir.Replace(fs, fs.PathJoin("/", file), []byte(text)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -125,7 +125,7 @@ func FuzzSecretFiles(f *testing.F) {
 			tokenFile: loadToken,
 		} {
 			fs := vfs.NewMem()
-			if err := store.WriteFile(fs, fs.PathJoin("", name), []byte(text)); err != nil {
+			if err := datadir.Replace(fs, fs.PathJoin("", name), []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 			got, err := load(fs, "")
@@ -207,7 +207,7 @@ func TestDamagedBansCauseAWarning(t *testing.T) {
 			if text == good {
 				t.Fatal("want damaged text")
 			}
-			if err := store.WriteFile(disk, "/data/"+bansFile, []byte(text)); err != nil {
+			if err := datadir.Replace(disk, "/data/"+bansFile, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 			var out bytes.Buffer

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -170,7 +171,7 @@ func TestChainThatWasSetAsideInVainCanBePutBack(t *testing.T) {
 	t.Parallel()
 	d := newDamaged(t)
 	files := d.cfg.FS
-	d.must(store.WriteFile(files, "/data/chain/TIP", fmt.Appendf(nil, "%016d %s\n", 4, chain.Hash{0: 1, 31: 1}))) // a lost block
+	d.must(datadir.Replace(files, "/data/chain/TIP", fmt.Appendf(nil, "%016d %s\n", 4, chain.Hash{0: 1, 31: 1}))) // a lost block
 	d.cfg.Bootstrap = []string{"/ip4/127.0.0.1/tcp/1"}
 	n := nodetest.Start(t, d.cfg)
 	d.wantAnswer(n, "/readyz", http.StatusServiceUnavailable, "remove the file TIP")

@@ -13,7 +13,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/group/trial"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -50,7 +49,7 @@ func startChain(t *testing.T, disk vfs.FS, chainID string) {
 	cfg.Params.ChainID = chainID
 	d, err := node.OpenDirectory(cfg, node.Create)
 	succeed(t, err)
-	succeed(t, d.Close(), store.WriteFile(disk, "/target/peers.json", []byte("of "+chainID)), store.WriteFile(disk, "/target/node.key", []byte("own")))
+	succeed(t, d.Close(), datadir.Replace(disk, "/target/peers.json", []byte("of "+chainID)), datadir.Replace(disk, "/target/node.key", []byte("own")))
 }
 
 func TestEachBackupHasTheFilesThatTheTableGivesIt(t *testing.T) {
@@ -58,10 +57,10 @@ func TestEachBackupHasTheFilesThatTheTableGivesIt(t *testing.T) {
 	cfg := onDisk(mem)
 	cfg.MembersOnly = true
 	n := nodetest.Open(t, cfg)
-	succeed(t, mem.MkdirAll("/data/keys/labels", 0o700), store.WriteFile(mem, "/data/keys/labels/a.txt", []byte("clerk")))
+	succeed(t, mem.MkdirAll("/data/keys/labels", 0o700), datadir.Replace(mem, "/data/keys/labels/a.txt", []byte("clerk")))
 	for _, entry := range datadir.Table {
 		if _, err := mem.Stat("/data/" + entry.Name); err != nil {
-			succeed(t, store.WriteFile(mem, "/data/"+entry.Name, []byte("saved")))
+			succeed(t, datadir.Replace(mem, "/data/"+entry.Name, []byte("saved")))
 		}
 	}
 	succeed(t, mem.Remove("/data/catch-up.json"))
@@ -81,7 +80,7 @@ func TestEachBackupHasTheFilesThatTheTableGivesIt(t *testing.T) {
 		}
 	}
 
-	succeed(t, mem.MkdirAll("/target", 0o700), store.WriteFile(mem, "/target/peers.json", []byte("newer")))
+	succeed(t, mem.MkdirAll("/target", 0o700), datadir.Replace(mem, "/target/peers.json", []byte("newer")))
 	_, errTarget := node.QuickRestore(t.Context(), mem, "/snapshot", "/target", nil)
 	_, errCopy := node.QuickRestore(t.Context(), mem, "/target", "/copy", nil)
 	succeed(t, errTarget, errCopy)

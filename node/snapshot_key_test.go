@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -25,7 +25,7 @@ func snapshotOf(t *testing.T, cfg node.Config) {
 func TestMinersSnapshotRestoresOnlyAMissingNodeKey(t *testing.T) {
 	mem := vfs.NewMem()
 	snapshotOf(t, onDisk(mem))
-	succeed(t, mem.MkdirAll("/other", 0o700), store.WriteFile(mem, "/other/node.key", []byte("own")))
+	succeed(t, mem.MkdirAll("/other", 0o700), datadir.Replace(mem, "/other/node.key", []byte("own")))
 	for dir, want := range map[string]string{"/new": fileText(t, mem, "/data/node.key"), "/other": "own"} {
 		_, err := node.Restore(t.Context(), mem, "/snapshot", dir, nil)
 		succeed(t, err)
@@ -38,7 +38,7 @@ func TestMinersSnapshotRestoresOnlyAMissingNodeKey(t *testing.T) {
 func TestFailedRestoreRemovesOnlyTheNodeKeyThatItHasAdded(t *testing.T) {
 	mem := vfs.NewMem()
 	snapshotOf(t, onDisk(mem))
-	succeed(t, mem.MkdirAll("/other", 0o700), store.WriteFile(mem, "/other/node.key", []byte("own")))
+	succeed(t, mem.MkdirAll("/other", 0o700), datadir.Replace(mem, "/other/node.key", []byte("own")))
 	for dir, want := range map[string]string{"/new": "LOCK", "/other": "LOCK node.key"} {
 		if _, err := node.Restore(t.Context(), fullDisk{mem}, "/snapshot", dir, nil); err == nil || namesIn(mem, dir) != want {
 			t.Errorf("%s: want a failure that leaves %s, got %v and %s", dir, want, err, namesIn(mem, dir))
@@ -56,7 +56,7 @@ func TestSnapshotOfAChainWithValidatorsCarriesNoNodeKey(t *testing.T) {
 	if names := namesIn(mem, "/snapshot"); strings.Contains(names, "node.key") {
 		t.Errorf("the snapshot has %s", names)
 	}
-	succeed(t, store.WriteFile(mem, "/snapshot/node.key", []byte("planted")))
+	succeed(t, datadir.Replace(mem, "/snapshot/node.key", []byte("planted")))
 	_, err = node.Restore(t.Context(), mem, "/snapshot", "/new", nil)
 	succeed(t, err)
 	if names := namesIn(mem, "/new"); strings.Contains(names, "node.key") {
@@ -66,7 +66,7 @@ func TestSnapshotOfAChainWithValidatorsCarriesNoNodeKey(t *testing.T) {
 
 func TestSnapshotReplacesTheNodeKeyThatAKilledOneHasLeft(t *testing.T) {
 	mem := vfs.NewMem()
-	succeed(t, mem.MkdirAll("/snapshot/backup.unfinished", 0o700), store.WriteFile(mem, "/snapshot/node.key", []byte("left")))
+	succeed(t, mem.MkdirAll("/snapshot/backup.unfinished", 0o700), datadir.Replace(mem, "/snapshot/node.key", []byte("left")))
 	snapshotOf(t, onDisk(mem))
 	if fileText(t, mem, "/snapshot/node.key") != fileText(t, mem, "/data/node.key") {
 		t.Error("the snapshot has the wrong node key")

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // legacyDiff encodes an undo row as d2e1cd1 did.
@@ -53,7 +54,7 @@ func TestSystemAccountIsReadInBothLayouts(t *testing.T) {
 
 func TestDirectoryThatWasOnlyLockedGetsAChain(t *testing.T) {
 	c, mem := newToy(t, "toy"), vfs.NewMem()
-	if err := errors.Join(mem.MkdirAll(dataDir+"/chain", 0o700), WriteFile(mem, dataDir+"/chain/LOCK", nil)); err != nil {
+	if err := errors.Join(mem.MkdirAll(dataDir+"/chain", 0o700), datadir.Replace(mem, dataDir+"/chain/LOCK", nil)); err != nil {
 		t.Fatal(err)
 	}
 	if IsForeign(dataDir, mem) || tipOf(t, open(t, mem, c.rules)) != c.genesis.Hash {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 func TestLockedErrorNamesTheHolder(t *testing.T) {
@@ -97,7 +99,7 @@ func FuzzHolder(f *testing.F) {
 	f.Add([]byte(`{"pid":1e400}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		fs := vfs.NewMem()
-		if err := WriteFile(fs, holderName, raw); err != nil {
+		if err := datadir.Replace(fs, holderName, raw); err != nil {
 			t.Fatal(err)
 		}
 		holder, err := LockDir("", fs)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // recordsOf returns a write-ahead log that was never reused, without the zeros after its records.
@@ -108,7 +109,7 @@ func TestLogWithoutItsEndIsNoticed(t *testing.T) {
 		for at := 0; at < len(records); at += 101 * step(t) {
 			for harm, zeros := range map[string]int64{"cut": 0, "zeroed": sizeOf(t, mem, log) - int64(at)} {
 				files := killed(mem)
-				succeed(t, WriteFile(files, log, slices.Concat(records[:at], make([]byte, zeros))))
+				succeed(t, datadir.Replace(files, log, slices.Concat(records[:at], make([]byte, zeros))))
 				said, height := warnings(t, files, c.rules)
 				if strings.Contains(said, ErrDamaged.Error()) {
 					noticed++

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // brokenInodes is a file system on which some files can be neither used, removed nor replaced. A file
@@ -32,7 +34,7 @@ func (b brokenInodes) check(op, name string) error {
 }
 
 func (b brokenInodes) breakFile(t *testing.T, name string) {
-	succeed(t, WriteFile(b.FS, path.Dir(name)+"/."+path.Base(name)+brokenSuffix, nil))
+	succeed(t, datadir.Replace(b.FS, path.Dir(name)+"/."+path.Base(name)+brokenSuffix, nil))
 }
 
 // unless calls f unless a file is broken.

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
 	"github.com/lp2pnode/lp2pnode/internal/apitransport"
@@ -299,7 +298,7 @@ func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
 func readInputWith(path string, stdin io.Reader, read func(io.Reader) ([]byte, error)) ([]byte, error) {
 	name := "standard input"
 	if path != "-" || stdin == nil {
-		f, err := store.OpenRegular(vfs.Default, path)
+		f, err := datadir.OpenRegular(vfs.Default, path)
 		if err != nil {
 			return nil, err
 		}

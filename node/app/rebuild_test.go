@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 const stateDir = "/app/" + databaseDir + "/"
@@ -37,9 +38,9 @@ func harm(t *testing.T, disk vfs.FS, path, how string, rng *rand.Rand) {
 	case how == "delete":
 		err = disk.Remove(path)
 	case how == "empty" || len(content) == 0:
-		err = store.WriteFile(disk, path, nil)
+		err = datadir.Replace(disk, path, nil)
 	case how == "cut":
-		err = store.WriteFile(disk, path, content[:at])
+		err = datadir.Replace(disk, path, content[:at])
 	default:
 		_, err = f.WriteAt([]byte{content[at] ^ 4}, int64(at))
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -86,7 +87,7 @@ func (n *Node) harm(file, how string, rng *rand.Rand) {
 	case how == "delete":
 		must(0, n.disk.Remove(file))
 	case how == "cut" || how == "empty":
-		must(0, store.WriteFile(n.disk, file, content[:map[string]int{"cut": at}[how]]))
+		must(0, datadir.Replace(n.disk, file, content[:map[string]int{"cut": at}[how]]))
 	case len(content) > 0:
 		f := must(n.disk.OpenReadWrite(file, vfs.WriteCategoryUnspecified))
 		must(f.WriteAt([]byte{content[at] ^ 1<<rng.IntN(8)}, int64(at)))
@@ -348,7 +349,7 @@ func (s *sweep) run(c damageCase) (outcome string) {
 		if refusal == nil {
 			s.Leave(n)
 		}
-		must(0, store.WriteFile(n.disk, file, content))
+		must(0, datadir.Replace(n.disk, file, content))
 		refusal = s.start()
 	}
 	if refusal != nil {
@@ -461,7 +462,7 @@ func TestUnnoticedLossOfALogIsFetchedAgain(t *testing.T) {
 		s.Restart(n)
 		s.record()
 		s.Crash(n)
-		must(0, store.WriteFile(n.disk, votes, earlierVotes)) // as if the others had been a quorum without it
+		must(0, datadir.Replace(n.disk, votes, earlierVotes)) // as if the others had been a quorum without it
 		for _, file := range n.filesByKind()["chain/.log"] {
 			n.harm(file, "empty", s.rng)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -95,7 +96,7 @@ func writeKey(disk *vfs.MemFS, key crypto.PrivKey) error {
 	if err != nil {
 		return err
 	}
-	err = store.WriteFile(disk, dataDir+"/node.key", []byte(base64.StdEncoding.EncodeToString(raw)))
+	err = datadir.Replace(disk, dataDir+"/node.key", []byte(base64.StdEncoding.EncodeToString(raw)))
 	return errors.Join(err, lock.Close())
 }
 

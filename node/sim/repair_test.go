@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -129,7 +129,7 @@ func TestOnlyCopyOfFinalBlocksIsKept(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		s.Leave(n)
 		for file, content := range old {
-			must(0, store.WriteFile(n.disk, file, content))
+			must(0, datadir.Replace(n.disk, file, content))
 		}
 		n.harm(n.filesByKind()["chain/marker.manifest..MANIFEST-"][0], "delete", s.rng)
 		n.follower, n.entries, n.configure = newFollower(), []string{peer.Addr()}, func(cfg *node.Config) { cfg.Mine = false }

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -66,7 +66,7 @@ func (n *Node) useDevice(delay time.Duration) *device {
 	d := &device{key: ed25519.NewKeyFromSeed(n.seed()), busy: make(chan struct{}, 1), changed: make(chan struct{}), ended: make(chan struct{})}
 	d.setDelay(delay)
 	n.sim.t.Cleanup(func() { close(d.ended) })
-	must(0, store.WriteFile(n.disk, dataDir+"/node.key", must(nodekey.New(d)).Encode()))
+	must(0, datadir.Replace(n.disk, dataDir+"/node.key", must(nodekey.New(d)).Encode()))
 	before := n.configure
 	n.configure = func(cfg *node.Config) {
 		before(cfg)
