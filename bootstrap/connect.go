@@ -38,7 +38,7 @@ func (c *Connector) Connect(ctx context.Context, e Entry) ([]peer.ID, error) {
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), c.explainDial(err))
 	}
-	peers := mergeByID(found)
+	peers := MergeByID(found)
 	failures := make([]error, len(peers))
 	var dials sync.WaitGroup
 	for i, to := range peers {
@@ -57,8 +57,8 @@ func (c *Connector) Connect(ctx context.Context, e Entry) ([]peer.ID, error) {
 	return reached, nil
 }
 
-// mergeByID returns each peer once, with all its addresses, in the order of their first appearance.
-func mergeByID(found []peer.AddrInfo) (peers []peer.AddrInfo) {
+// MergeByID returns each peer once, with all its addresses, in the order of their first appearance.
+func MergeByID(found []peer.AddrInfo) (peers []peer.AddrInfo) {
 	index := map[peer.ID]int{}
 	for _, info := range found {
 		if i, isListed := index[info.ID]; isListed {

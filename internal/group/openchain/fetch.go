@@ -122,7 +122,8 @@ func askEntry(ctx, trying context.Context, h host.Host, entry bootstrap.Entry, l
 	lookup, cancel := context.WithTimeout(trying, lookupTime)
 	defer cancel()
 	peers, err := withoutCircuit(entry).FindPeers(lookup, h, nil)
-	for _, info := range byPeer(peers) {
+	// All addresses of a peer are dialled together, so that a silent one does not hold up the others.
+	for _, info := range bootstrap.MergeByID(peers) {
 		// A forced dial ignores libp2p's backoff.
 		if err = h.Connect(network.WithForceDirectDial(trying, Protocol), info); err != nil {
 			continue
@@ -147,20 +148,6 @@ func withEntryAddr(info peer.AddrInfo, entry bootstrap.Entry) peer.AddrInfo {
 	}
 	info.Addrs = append(info.Addrs, addr)
 	return info
-}
-
-// byPeer gathers the addresses of each peer, so that a silent one does not hold up the others.
-func byPeer(list []peer.AddrInfo) (peers []peer.AddrInfo) {
-	index := map[peer.ID]int{}
-	for _, info := range list {
-		if i, seen := index[info.ID]; seen {
-			peers[i].Addrs = append(peers[i].Addrs, info.Addrs...)
-			continue
-		}
-		index[info.ID] = len(peers)
-		peers = append(peers, info)
-	}
-	return peers
 }
 
 // withoutCircuit replaces a relayed address with that of its relay, which serves only peers of its own chain.
