@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -121,9 +122,9 @@ type Miner struct {
 	pauseLog pauseLog // since the last template; owned by Run
 
 	mu      sync.Mutex
-	state   State         // guarded by mu
-	changed chan struct{} // closed and replaced when state.Pause changes; guarded by mu
-	samples []sample      // of the last rateWindow, oldest first; guarded by mu
+	state   State        // guarded by mu
+	changed waits.Signal // notified when state.Pause changes
+	samples []sample     // of the last rateWindow, oldest first; guarded by mu
 }
 
 // sample is the number of hashes at some time.
@@ -160,7 +161,7 @@ func New(ledger Ledger, submit func(context.Context, *chain.Block) error, cfg Co
 		cfg.Now = time.Now
 	}
 	state := State{Reason: "not started", Since: cfg.Now()}
-	return &Miner{ledger: ledger, submit: submit, cfg: cfg, state: state, changed: make(chan struct{})}, nil
+	return &Miner{ledger: ledger, submit: submit, cfg: cfg, state: state}, nil
 }
 
 // always is the Policy that allows mining always.
@@ -177,9 +178,7 @@ func (m *Miner) State() State {
 
 // Changed returns a channel that is closed when the Pause of State changes.
 func (m *Miner) Changed() <-chan struct{} {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.changed
+	return m.changed.Next()
 }
 
 // setState sets why the miner does not mine, which is the zero Pause if it does, and reports whether
@@ -193,8 +192,7 @@ func (m *Miner) setState(why Pause) (changed bool) {
 	m.state.Mining = why.Reason == ""
 	m.state.Pause = why
 	m.state.Since = m.cfg.Now()
-	close(m.changed)
-	m.changed = make(chan struct{})
+	m.changed.Notify()
 	return true
 }
 

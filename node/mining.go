@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
@@ -31,7 +32,7 @@ func (n *Node) assembleMiner() (err error) {
 		Ledger: n.ledger, Peers: n.net, Finalizer: n.finalizer, Key: n.key, Submit: n.submitBlocks,
 		Data: cfg.NextBlockData, Heartbeat: cfg.MineHeartbeat, Started: n.started, Now: cfg.Now, Logger: n.log,
 	})
-	n.policy = &miningPolicy{conditions: &n.conditions, changed: make(chan struct{})}
+	n.policy = &miningPolicy{conditions: &n.conditions}
 	sealer := cfg.Sealer
 	switch {
 	case cfg.Params.HasSchedule() && n.payee != own:
@@ -65,7 +66,7 @@ type miningPolicy struct {
 
 	mu      sync.Mutex
 	found   condition.Finding // guarded by mu
-	changed chan struct{}     // closed when found changes; guarded by mu
+	changed waits.Signal      // notified when found changes
 }
 
 // Blocked returns why the node does not mine, and a channel that is closed when that changes.
@@ -76,7 +77,7 @@ func (p *miningPolicy) Blocked() (why miner.Pause, changed <-chan struct{}) {
 	if p.found.Cause == condition.PausedByUser {
 		why.Cause = miner.PausedByUser
 	}
-	return why, p.changed
+	return why, p.changed.Next()
 }
 
 // update asks the table again, and reports whether the miner is blocked. It does nothing if p is nil.
@@ -88,8 +89,7 @@ func (p *miningPolicy) update() (blocked bool) {
 	defer p.mu.Unlock()
 	if found := p.conditions.Why(condition.NoBlocks); found != p.found {
 		p.found = found
-		close(p.changed)
-		p.changed = make(chan struct{})
+		p.changed.Notify()
 	}
 	return p.found.Holds()
 }

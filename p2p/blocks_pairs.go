@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Under chain.PairRules, the two blocks of a pair arrive together, and GossipSub validates them side by side
@@ -27,7 +28,7 @@ func (n *Network) hasPairs() bool { return n.ledger.RulesVersion() == chain.Pair
 type blockChecks struct {
 	mu      sync.Mutex
 	running map[chain.Hash]int // a block can arrive in both of its forms; guarded by mu
-	ended   chan struct{}      // closed when the next check ends, or nil; guarded by mu
+	ended   waits.Signal       // notified when any check ends
 }
 
 func (c *blockChecks) begin(hash chain.Hash) {
@@ -47,20 +48,14 @@ func (c *blockChecks) end(hash chain.Hash) {
 	} else {
 		delete(c.running, hash)
 	}
-	if c.ended != nil {
-		close(c.ended)
-		c.ended = nil
-	}
+	c.ended.Notify()
 }
 
 // watch reports whether a block is being checked, and returns a channel that is closed when any check ends.
 func (c *blockChecks) watch(hash chain.Hash) (running bool, ended <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ended == nil {
-		c.ended = make(chan struct{})
-	}
-	return c.running[hash] > 0, c.ended
+	return c.running[hash] > 0, c.ended.Next()
 }
 
 // checkHeaderAfterParent is Ledger.CheckHeader, but gives a parent that is on its way the time to arrive. Only blocks

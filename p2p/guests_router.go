@@ -62,7 +62,7 @@ func (h guestlessHost) awaitKind(id peer.ID) *guests.Guest {
 	for {
 		limit, _ := n.cfg.GuestLimit()
 		n.mu.Lock()
-		r, changed := n.remotes[id], n.changed
+		r, changed := n.remotes[id], n.changed.Next()
 		var guest *guests.Guest
 		isUndecided := false
 		if r != nil {

@@ -56,7 +56,7 @@ func (n *Network) awaitMemberList(ctx context.Context, c network.Conn) error {
 	for {
 		n.mu.Lock()
 		isKnown, why := n.whyWithheld(c)
-		changed := n.changed
+		changed := n.changed.Next()
 		n.mu.Unlock()
 		if isKnown {
 			return why

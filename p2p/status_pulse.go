@@ -215,7 +215,7 @@ func (r *remote) notePool(hasTransactions bool) {
 	emptyAt := time.Now()
 	if hasTransactions {
 		emptyAt = time.Time{}
-		r.n.txRelay.rest.end()
+		r.n.txRelay.rest.Notify()
 	}
 	r.n.mu.Lock()
 	defer r.n.mu.Unlock()

@@ -26,7 +26,7 @@ type outbox struct {
 	peer   peer.ID
 	filled chan struct{} // holds one if there is something to send
 
-	restEnded <-chan struct{} // from txRest
+	restEnded <-chan struct{} // from txRelay.rest or txRelay.acceptedRest
 
 	mu     sync.Mutex
 	txs    []*chain.Transaction // guarded by mu

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
@@ -13,31 +12,6 @@ import (
 // Streams of transactions move from peer to peer, so that no peer can withhold transactions for long. That is pointless
 // while there are none. A new stream therefore rests until something happens, and only then
 // do its lifetime and its floor begin.
-
-// txRest ends the rest of several streams at once.
-type txRest struct {
-	mu    sync.Mutex
-	ended chan struct{} // guarded by mu; nil if nobody waits
-}
-
-// next returns a channel that the next call of end closes.
-func (r *txRest) next() <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ended == nil {
-		r.ended = make(chan struct{})
-	}
-	return r.ended
-}
-
-func (r *txRest) end() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ended != nil {
-		close(r.ended)
-		r.ended = nil
-	}
-}
 
 // awaitUse lets a stream rest until this node or the peer has a use for it. It returns the stream with a new floor,
 // and the read by which it has watched the peer.

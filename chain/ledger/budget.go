@@ -65,7 +65,7 @@ func (l *Ledger) SetRecordRate(rate uint64) {
 	if t.zeroFee != (zeroFeeBudget{}) {
 		t.zeroFee.zeroFeeLimits, t.zeroFee.bytes = limits, min(t.zeroFee.bytes, limits.most)
 	}
-	t.stale.send()
+	t.stale.Notify()
 }
 
 // FreeBudget returns how many bytes of transactions without a fee this node would put into blocks

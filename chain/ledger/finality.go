@@ -188,7 +188,7 @@ func (f *Finality) finalizeWith(earlier []*chain.Certificate, decisions ...chain
 			last = seq
 			certified := d.Block()
 			f.ledger.certified.Store(&certified)
-			f.ledger.changed.send()
+			f.ledger.changed.Notify()
 		} else if err := f.compareWithFinal(&d); err != nil {
 			return err
 		}

@@ -156,6 +156,6 @@ func (f *FutureBlocks) revertBatch() (more bool, err error) {
 		return false, err
 	}
 	f.add(record.Source, tip, f.ledger.verifier.dueAt(&old))
-	f.ledger.changed.send()
+	f.ledger.changed.Notify()
 	return true, nil
 }

@@ -105,7 +105,7 @@ func (f *Finality) setRequired(c chain.Cursor) {
 	f.required.Store(&c)
 	f.ledger.templates.pairs.Notarized(c.Height, f.ledger.now())
 	if f.ledger.RulesVersion() == chain.PairRules {
-		f.ledger.templates.stale.send()
+		f.ledger.templates.stale.Notify()
 	}
 }
 

@@ -81,7 +81,7 @@ func (l *Ledger) adoptPin() error {
 		l.pin.onReached()
 	}
 	l.pin.reached.Store(new(info.Header.Cursor()))
-	l.changed.send()
+	l.changed.Notify()
 	return nil
 }
 

@@ -218,7 +218,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 			l.log.Error("cannot read the rules in force", "error", err)
 		}
 		l.txs.updatePool(batch)
-		l.templates.stale.send()
+		l.templates.stale.Notify()
 		l.noteChange(old, batch)
 	}
 	if ending.Holds(l) {
@@ -226,7 +226,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 			l.log.Error("cannot update the waiting transactions on disk", "error", err)
 		}
 	}
-	l.changed.send()
+	l.changed.Notify()
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger/internal/pairs"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // How much longer a block becomes when its transactions are counted and it is sealed.
@@ -31,7 +32,7 @@ const (
 // templates is what the ledger remembers from one block template to the next.
 type templates struct {
 	ledger  *Ledger
-	stale   signal        // when templates are out of date
+	stale   waits.Signal  // when templates are out of date
 	zeroFee zeroFeeBudget // zero until the first template; guarded by ledger.mu
 	limits  zeroFeeLimits // guarded by ledger.mu
 	pace    pace          // under chain.SlotRules
@@ -101,7 +102,7 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, kind 
 	}
 	h := tip.NextHeader(miner, note, plan.Timestamp)
 	if plan.Empty {
-		return chain.NewBlock(h, nil), l.templates.stale.wait(), nil
+		return chain.NewBlock(h, nil), l.templates.stale.Next(), nil
 	}
 	space := int(l.rules.Params.MaxBlockBytes) - len(chain.NewBlock(h, nil).Raw()) - minedBytes
 	if l.rules.Params.HasSchedule() {
@@ -124,7 +125,7 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, kind 
 	if kind != externalTemplate {
 		l.templates.empty = len(txs) == 0
 	}
-	return chain.NewBlock(h, txs), l.templates.stale.wait(), nil
+	return chain.NewBlock(h, txs), l.templates.stale.Next(), nil
 }
 
 // choose returns the transactions for a block with so many bytes of space. With mu held.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Most transactions of peers are in a block within seconds, and the node that took them from a
@@ -20,7 +21,7 @@ const saveDelay = 4 * time.Second
 // unsaved has the transactions of the pool that are not on disk. They change under the ledger's lock too.
 // It is empty while writes are paused.
 type unsaved struct {
-	added signal
+	added waits.Signal
 
 	mu         sync.Mutex
 	young, old map[chain.Hash]*chain.Transaction // guarded by mu; nil unless SaveLater runs
@@ -34,7 +35,7 @@ func (u *unsaved) add(t *chain.Transaction) bool {
 		return false
 	}
 	if u.young[t.ID()] = t; len(u.young) == 1 {
-		u.added.send()
+		u.added.Notify()
 	}
 	return true
 }
@@ -88,7 +89,7 @@ func (u *unsaved) allIDs() []chain.Hash {
 // SaveLater stores all and returns. Only one call may run at a time.
 func (p *Transactions) SaveLater(ctx context.Context) {
 	for {
-		added := p.unsaved.added.wait()
+		added := p.unsaved.added.Next()
 		more := ctx.Err() == nil
 		var due <-chan time.Time
 		if waiting := p.unsaved.age(more); waiting {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Power is a miner.Sealer with a given hash power. It sleeps as long as the search for a proof
@@ -15,16 +16,16 @@ import (
 // safe for concurrent use.
 type Power struct {
 	mu        sync.Mutex
-	rng       *rand.Rand    // guarded by mu
-	perSecond float64       // hashes; guarded by mu
-	hashes    float64       // guarded by mu
-	changed   chan struct{} // closed when perSecond changes; guarded by mu
+	rng       *rand.Rand   // guarded by mu
+	perSecond float64      // hashes; guarded by mu
+	hashes    float64      // guarded by mu
+	changed   waits.Signal // notified when perSecond changes
 }
 
 // NewPower returns a Sealer with this number of hashes per second. The seed determines when it
 // finds blocks.
 func NewPower(perSecond float64, seed uint64) *Power {
-	return &Power{rng: rand.New(rand.NewPCG(seed, 2)), perSecond: perSecond, changed: make(chan struct{})}
+	return &Power{rng: rand.New(rand.NewPCG(seed, 2)), perSecond: perSecond}
 }
 
 // Set changes the hash power.
@@ -32,8 +33,7 @@ func (p *Power) Set(perSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.perSecond = perSecond
-	close(p.changed)
-	p.changed = make(chan struct{})
+	p.changed.Notify()
 }
 
 // Hashes implements miner.Sealer.
@@ -65,7 +65,7 @@ func (p *Power) Seal(ctx context.Context, h chain.Header) (chain.Header, error) 
 func (p *Power) search(ctx context.Context, difficulty uint64) (found bool, err error) {
 	began := time.Now()
 	p.mu.Lock()
-	perSecond, luck, changed := p.perSecond, p.rng.ExpFloat64(), p.changed
+	perSecond, luck, changed := p.perSecond, p.rng.ExpFloat64(), p.changed.Next()
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()

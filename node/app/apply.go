@@ -174,6 +174,6 @@ func (m *machine) commit() error {
 		return err
 	}
 	m.batch, m.applied = m.db.NewIndexedBatch(), false
-	m.notify()
+	m.changed.Notify()
 	return nil
 }

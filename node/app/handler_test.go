@@ -60,7 +60,7 @@ func withoutNode(t testing.TB, state map[string]string) (*App, *machine) {
 	db, err := openDatabase(vfs.NewMem(), "/app", identity{format, chain.Hash{1}, "test"}, log)
 	check(t, err)
 	t.Cleanup(func() { check(t, db.close()) })
-	a := &App{cfg: Config{Name: "test", Logger: log}, node: client.New("localhost"), db: db, stopped: make(chan struct{}), changed: make(chan struct{})}
+	a := &App{cfg: Config{Name: "test", Logger: log}, node: client.New("localhost"), db: db, stopped: make(chan struct{})}
 	a.cfg.Apply = func(s State, _ Transaction) (string, error) {
 		for key, value := range state {
 			s.Set(key, value)

@@ -42,7 +42,7 @@ func (a *App) Wait(ctx context.Context, done func(View) bool) error {
 		return errNilFunction
 	}
 	for {
-		changed := a.nextChange()
+		changed := a.changed.Next()
 		stopped, isDone := a.whyStopped(), false // before the read, which then sees the last state
 		err := a.Read(func(v View) error {
 			isDone = done(v)
@@ -64,19 +64,4 @@ func (a *App) Wait(ctx context.Context, done func(View) bool) error {
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// nextChange returns a channel that the next commit closes.
-func (a *App) nextChange() <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.changed
-}
-
-// notify wakes all calls of Wait.
-func (a *App) notify() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	close(a.changed)
-	a.changed = make(chan struct{})
 }

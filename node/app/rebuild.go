@@ -63,7 +63,7 @@ func (a *App) endRebuild(ctx context.Context) {
 		return
 	}
 	final, ok := a.awaitReadyNode(ctx)
-	for changed := a.nextChange(); ok && d.height() < final; changed = a.nextChange() {
+	for changed := a.changed.Next(); ok && d.height() < final; changed = a.changed.Next() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -80,5 +80,5 @@ func (a *App) endRebuild(ctx context.Context) {
 	d.rebuilding = false
 	d.mu.Unlock()
 	d.log.Info("the state is whole again", "height", final)
-	a.notify()
+	a.changed.Notify()
 }

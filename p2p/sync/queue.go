@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -30,16 +31,16 @@ type blockQueue struct {
 	first    int // blocks of the first batches
 
 	mu      sync.Mutex
-	changed chan struct{} // closed at the next change
-	hashes  []chain.Hash  // not asked for yet
-	batches []*batch      // asked for or here, oldest first
-	bytes   int           // of the blocks in batches
-	ended   bool          // no more hashes will come
-	stopped bool          // nothing more will be fetched
-	adding  bool          // the ledger adds the last blocks of next
-	blocks  int           // that have arrived so far
-	size    int           // their bytes
-	latest  int           // the mean size of the blocks that arrived last
+	changed waits.Signal // notified at each change
+	hashes  []chain.Hash // not asked for yet
+	batches []*batch     // asked for or here, oldest first
+	bytes   int          // of the blocks in batches
+	ended   bool         // no more hashes will come
+	stopped bool         // nothing more will be fetched
+	adding  bool         // the ledger adds the last blocks of next
+	blocks  int          // that have arrived so far
+	size    int          // their bytes
+	latest  int          // the mean size of the blocks that arrived last
 
 	empty    emptyBlocks
 	gathered portion // fetched blocks that are no longer in batches, and leave the queue next
@@ -71,19 +72,18 @@ type portion struct {
 func newBlockQueue(maxBytes, largest int) *blockQueue {
 	return &blockQueue{
 		maxBytes: maxBytes, first: min(max(maxBytes/largest, 1), firstBatch),
-		changed: make(chan struct{}), perBlock: map[peer.ID]time.Duration{},
+		perBlock: map[peer.ID]time.Duration{},
 	}
 }
 
 // notify wakes the goroutines in wait. The caller holds mu.
 func (q *blockQueue) notify() {
-	close(q.changed)
-	q.changed = make(chan struct{})
+	q.changed.Notify()
 }
 
 // wait releases mu until the next change, but at most for a time.
 func (q *blockQueue) wait(ctx context.Context, atMost time.Duration) error {
-	changed := q.changed
+	changed := q.changed.Next()
 	q.mu.Unlock()
 	defer q.mu.Lock()
 	select {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/payee"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -26,9 +27,9 @@ type Founder struct {
 	host host.Host
 
 	mu      sync.Mutex
-	state   *State        // guarded by mu; replaced and never changed
-	failed  error         // guarded by mu; why nothing is answered any more
-	changed chan struct{} // guarded by mu; closed at the next change of these
+	state   *State       // guarded by mu; replaced and never changed
+	failed  error        // guarded by mu; why nothing is answered any more
+	changed waits.Signal // notified at each change of these
 }
 
 // ErrNoAddress means that an invitation could not say where the founder is.
@@ -70,7 +71,7 @@ func NewFounder(cfg Config, chainID string, others []string) (*Founder, error) {
 	if err := errors.Join(CheckChainID(chainID), checkMembers(s.Members)); err != nil {
 		return nil, err
 	}
-	f := &Founder{cfg: cfg, state: s, changed: make(chan struct{})}
+	f := &Founder{cfg: cfg, state: s}
 	if f.host, err = cfg.newHost(); err != nil {
 		return nil, err
 	}
@@ -134,7 +135,7 @@ func (f *Founder) Deliver(ctx context.Context) (late []string, err error) {
 func (f *Founder) await(ctx context.Context, done func(*State) bool) (*State, error) {
 	for {
 		f.mu.Lock()
-		s, failed, changed := *f.state, f.failed, f.changed
+		s, failed, changed := *f.state, f.failed, f.changed.Next()
 		f.mu.Unlock()
 		if failed != nil || done(&s) {
 			return &s, failed
@@ -174,8 +175,7 @@ func (f *Founder) respond(from chain.Address, r request) (answer, error) {
 	if f.failed = err; err == nil { // after an error the disk may have either state, so the command has to start again
 		f.state = &next
 	}
-	close(f.changed)
-	f.changed = make(chan struct{})
+	f.changed.Notify()
 	return a, err
 }
 

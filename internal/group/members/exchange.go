@@ -199,7 +199,7 @@ func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logg
 func (l *List) watch() (*Document, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.doc, l.changed
+	return l.doc, l.changed.Next()
 }
 
 // isUnsupported reports whether a peer has refused the protocol, as a reader does.

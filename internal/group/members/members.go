@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Config is what a List needs.
@@ -56,11 +57,11 @@ type List struct {
 	unconfirmed bool          // confirmOwner could not sign; guarded by writing
 
 	mu       sync.Mutex
-	doc      *Document     // guarded by mu; replaced and never changed
-	changed  chan struct{} // guarded by mu; closed at the next change
-	state    State         // guarded by mu; its maps are replaced and never changed
-	current  bool          // guarded by mu; the chain of this node has reached state.Seq
-	restored bool          // guarded by mu; see Config.Restored
+	doc      *Document    // guarded by mu; replaced and never changed
+	changed  waits.Signal // notified at each change
+	state    State        // guarded by mu; its maps are replaced and never changed
+	current  bool         // guarded by mu; the chain of this node has reached state.Seq
+	restored bool         // guarded by mu; see Config.Restored
 
 	warnOpen sync.Once
 	withheld sync.Map // for a peer.ID, the error of checkEnforced for its last answer
@@ -84,7 +85,7 @@ func New(cfg Config) *List {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	restored := cfg.Restored && cfg.Document != nil && len(cfg.Document.Members) > 1
-	l := &List{cfg: cfg, doc: cfg.Document, state: cfg.State, restored: restored, changed: make(chan struct{}), writing: make(chan struct{}, 1)}
+	l := &List{cfg: cfg, doc: cfg.Document, state: cfg.State, restored: restored, writing: make(chan struct{}, 1)}
 	return l
 }
 
@@ -270,8 +271,7 @@ func (l *List) replace(next *Document) error {
 
 // notify reports a change to Run. The caller holds mu.
 func (l *List) notify() {
-	close(l.changed)
-	l.changed = make(chan struct{})
+	l.changed.Notify()
 }
 
 // adopt takes what is new in the document and the state of a peer.
