@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/peerlink"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // libp2p assumes that all connections with one peer id lead to one living process, and GossipSub uses
@@ -166,12 +167,7 @@ func awaitStale(ctx context.Context, newestAnswered <-chan struct{}) bool {
 	case <-ctx.Done():
 		return false
 	}
-	select {
-	case <-time.After(staleAfter):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return waits.Sleep(ctx, staleAfter)
 }
 
 // describeCopy returns where a process listens, given its answer and the address from which it is connected.

@@ -9,6 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -30,12 +32,7 @@ func MachineAddrs() ([]ma.Multiaddr, error) {
 func (c *Connector) watchMachine(ctx context.Context) {
 	before, _ := c.cfg.MachineAddrs()
 	last := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(checkMachine):
-		}
+	for waits.Sleep(ctx, checkMachine) {
 		now := time.Now()
 		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the monotonic clock may stop during sleep
 		if last = now; slept > longSleep {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
@@ -71,10 +72,7 @@ func (m *mdns) run(ctx context.Context, found func(announcement)) {
 		}
 		all = append(all, lan.skipped...)
 		m.state.Store(&all)
-		select {
-		case <-ctx.Done():
-		case <-time.After(checkInterfaces):
-		}
+		waits.Sleep(ctx, checkInterfaces)
 	}
 }
 

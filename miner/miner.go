@@ -249,11 +249,11 @@ func (m *Miner) Run(ctx context.Context) error {
 			retry = firstRetry
 		case errors.Is(err, chain.ErrFuture), errors.Is(err, chain.ErrPolicy): // a clock was set back, or this is not a validator; both may change soon
 			m.pause(Pause{Reason: err.Error()})
-			sleep(ctx, renewAfter)
+			waits.Sleep(ctx, renewAfter)
 		default:
 			m.setState(Pause{Reason: err.Error()})
 			m.cfg.Logger.Error(m.messages().failed, "error", err, "retry_in", retry)
-			sleep(ctx, retry)
+			waits.Sleep(ctx, retry)
 			retry = min(2*retry, lastRetry)
 		}
 	}
@@ -378,13 +378,6 @@ func wait(ctx context.Context, a, b <-chan struct{}) {
 	}
 }
 
-// sleep returns after d or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	<-ctx.Done()
-}
-
 // ErrNoData is returned by a Ledger that has nothing to put into a block now.
 var ErrNoData = errors.New("waiting for data from the program")
 
@@ -412,7 +405,8 @@ func (s *Signer) Seal(ctx context.Context, h chain.Header) (chain.Header, error)
 	if early <= 0 {
 		return s.sign(ctx, h)
 	}
-	if sleep(ctx, early); ctx.Err() != nil {
+	waits.Sleep(ctx, early)
+	if ctx.Err() != nil {
 		return h, ctx.Err()
 	}
 	return h, ErrRenew

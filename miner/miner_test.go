@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 func TestMinerBuildsOnItsOwnBlocks(t *testing.T) {
@@ -419,7 +420,7 @@ func (c *counting) Hashes() uint64 { return c.hashes.Load() }
 
 func (c *counting) Seal(ctx context.Context, h chain.Header) (chain.Header, error) {
 	for ctx.Err() == nil {
-		sleep(ctx, 10*time.Millisecond)
+		waits.Sleep(ctx, 10*time.Millisecond)
 		c.hashes.Add(10)
 	}
 	return h, ctx.Err()

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // slowSigner returns a Signer that needs an hour, and a channel that gets the result of its first call.
 func slowSigner() (*Signer, <-chan error) {
 	result := make(chan error, 1)
 	sign := func(ctx context.Context, _ []byte) (chain.Signature, error) {
-		sleep(ctx, time.Hour)
+		waits.Sleep(ctx, time.Hour)
 		select {
 		case result <- ctx.Err():
 		default:

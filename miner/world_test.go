@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // world is a Ledger with one chain in memory. submit accepts the blocks that another node
@@ -149,7 +150,7 @@ func (*sleeper) Hashes() uint64 { return 0 }
 func (s *sleeper) Seal(ctx context.Context, h chain.Header) (chain.Header, error) {
 	s.note(&s.begun)
 	defer s.note(&s.ended)
-	if sleep(ctx, s.takes); ctx.Err() != nil {
+	if waits.Sleep(ctx, s.takes); ctx.Err() != nil {
 		return h, ctx.Err()
 	}
 	h.Nonce = 5

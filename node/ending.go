@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/ending"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // hasEnded reports whether the validators have ended the ledger. It never blocks.
@@ -74,7 +75,7 @@ func (n *Node) watchEnd(ctx context.Context) {
 			n.log.Info("the ledger has ended, and this node serves it as an archive", "height", last.Height, "hash", last.Hash)
 			return
 		}
-		if !sleep(ctx, 200*time.Millisecond) { // A busy chain changes all the time.
+		if !waits.Sleep(ctx, 200*time.Millisecond) { // A busy chain changes all the time.
 			return
 		}
 		select {

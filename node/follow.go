@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // runWait is how long Follow waits for Run to begin, if only a running node can bring the block that it needs.
@@ -126,7 +127,7 @@ func (n *Node) awaitRecovery(ctx context.Context, at chain.Cursor, failure error
 		return failure
 	}
 	if isDamaged { // The node logs the damage and its repair.
-		sleep(ctx, time.Second)
+		waits.Sleep(ctx, time.Second)
 		return nil
 	}
 	n.log.Info("waiting for the block of the program's cursor", "height", at.Height, "hash", at.Hash)

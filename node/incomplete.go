@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -238,7 +239,7 @@ func (c *catchUp) run(ctx context.Context, n *Node) {
 	for {
 		peersChanged, chainChanged := n.net.Changed(), n.ledger.Changed()
 		c.save(n)
-		if !sleep(ctx, 200*time.Millisecond) { // a busy chain changes all the time
+		if !waits.Sleep(ctx, 200*time.Millisecond) { // a busy chain changes all the time
 			return
 		}
 		var tick <-chan time.Time

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/miner"
 )
 
@@ -95,7 +96,7 @@ func (n *Node) awaitClock(ctx context.Context, tip *chain.Header, count int) boo
 	span := time.Duration(count) * time.Millisecond
 	due := time.UnixMilli(int64(tip.Timestamp)).Add(span - n.cfg.maxAhead()/2)
 	wait := min(due.Sub(n.cfg.Now()), span)
-	return wait <= 0 || sleep(ctx, wait)
+	return wait <= 0 || waits.Sleep(ctx, wait)
 }
 
 // sealOnDemand mines at most count blocks. It stops after one with transactions, because more of those may be waiting.

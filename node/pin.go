@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -119,7 +120,7 @@ func (n *Node) logPin(ctx context.Context) {
 	pin, _ := n.ledger.Pin()
 	n.log.Info("reached the trusted block, which is pinned", "height", pin.Height, "hash", pin.Hash)
 	wasSplit := false
-	for pause := splitCheckInterval; sleep(ctx, pause); {
+	for pause := splitCheckInterval; waits.Sleep(ctx, pause); {
 		why := n.whyPinSplits()
 		pause = splitCheckInterval
 		if why != "" && !wasSplit {

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
@@ -86,7 +87,7 @@ func (v *copyVerifier) run(ctx context.Context) {
 		return
 	}
 	n.log.Warn("the store is a quick copy; verifying it in the background", "own_backup", v.own)
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, verificationPause) {
+	for began := time.Now(); ctx.Err() == nil; waits.Sleep(ctx, verificationPause) {
 		switch err := v.attempt(ctx); {
 		case n.store.Unverified() == nil:
 			n.log.Info("the quick copy is verified", "took", time.Since(began).Round(time.Millisecond))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
@@ -67,7 +68,7 @@ func (n *Node) callRoll(ctx context.Context) (code, why string) {
 
 // repeatRollCalls repeats each roll call that has failed, until ctx ends.
 func (n *Node) repeatRollCalls(ctx context.Context) {
-	for sleep(ctx, rollCallEvery) {
+	for waits.Sleep(ctx, rollCallEvery) {
 		if n.failedCall.Load() != nil {
 			n.callRoll(ctx)
 		}

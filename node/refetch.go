@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -148,7 +149,7 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 		return nil
 	}
 	for began := time.Now(); !n.hasAllOf(aside); {
-		if time.Since(began) > certificatesWait || !sleep(ctx, time.Second) {
+		if time.Since(began) > certificatesWait || !waits.Sleep(ctx, time.Second) {
 			n.log.Warn("the damaged chain is kept, because it may have blocks or certificates that no peer has sent", "dir", dir,
 				"hint", "the node does not use it; remove it if you miss nothing")
 			return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // removalEvery limits how often a busy chain makes the node look for its own removal.
@@ -46,7 +47,7 @@ func (n *Node) reportRemoval() {
 
 // watchRemoval calls reportRemoval after the chain has changed, until ctx ends.
 func (n *Node) watchRemoval(ctx context.Context) {
-	for sleep(ctx, removalEvery) {
+	for waits.Sleep(ctx, removalEvery) {
 		changed := n.ledger.Changed()
 		n.reportRemoval()
 		select {

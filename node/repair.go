@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -114,7 +115,7 @@ func (r *repairs) restoreFacts() (facts health.Restore) {
 // awaitChance waits for a peer if an attempt has failed for lack of one, and else for a pause. It returns false if ctx ends.
 func (n *Node) awaitChance(ctx context.Context, failure error, pause time.Duration) bool {
 	if !errors.Is(failure, errNoPeer) {
-		return sleep(ctx, pause)
+		return waits.Sleep(ctx, pause)
 	}
 	for changed := n.net.Changed(); len(n.net.Nodes()) == 0; changed = n.net.Changed() {
 		select {
@@ -126,16 +127,6 @@ func (n *Node) awaitChance(ctx context.Context, failure error, pause time.Durati
 	return true
 }
 
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // despiteDamage calls run until ctx ends or it returns an error that is not caused by damage. A task that
 // needs a damaged row continues after the repair.
 func despiteDamage(ctx context.Context, run func(context.Context) error) error {
@@ -143,7 +134,7 @@ func despiteDamage(ctx context.Context, run func(context.Context) error) error {
 		if err := run(ctx); !errors.Is(err, store.ErrDamaged) {
 			return err
 		}
-		if !sleep(ctx, time.Second) {
+		if !waits.Sleep(ctx, time.Second) {
 			return nil
 		}
 	}

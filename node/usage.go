@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/node/internal/usage"
 )
@@ -97,13 +98,13 @@ type usageWatch struct {
 
 // run measures again whenever the chain has grown, and each hour, until ctx ends.
 func (w *usageWatch) run(ctx context.Context, n *Node) {
-	for sleep(ctx, minUsagePause) {
+	for waits.Sleep(ctx, minUsagePause) {
 		if n.net.Sync().MustCatchUp() { // The result would be wrong, and the download needs the memory.
 			continue
 		}
 		tip := n.ledger.Tip().Tip
 		reads := w.measure(ctx, n, tip.Height)
-		if !sleep(ctx, min(time.Duration(reads)*pausePerRead, maxUsagePause)) || !awaitOtherTip(ctx, n.ledger, tip.Hash) {
+		if !waits.Sleep(ctx, min(time.Duration(reads)*pausePerRead, maxUsagePause)) || !awaitOtherTip(ctx, n.ledger, tip.Hash) {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -39,7 +40,7 @@ func trickleBlocks(t *testing.T, n *testNode) (begun, ended *atomic.Int32) {
 		begun.Add(1)
 		defer ended.Add(1)
 		for err == nil {
-			sleep(ctx, time.Second, nil)
+			waits.Sleep(ctx, time.Second)
 			_, err = st.Write(bytes.Repeat([]byte("x"), 3*transfer.Floor))
 		}
 		return err

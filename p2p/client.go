@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -154,7 +155,7 @@ func (c client) askFor(ctx context.Context, d *downloads.Download, id peer.ID, o
 		if err == nil || reputation.ReasonOf(err) != reputation.ReasonBusy || tries == 3 {
 			return err
 		}
-		sleep(ctx, retryDelay+rand.N(retryDelay), nil)
+		waits.Sleep(ctx, retryDelay+rand.N(retryDelay))
 	}
 }
 

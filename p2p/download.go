@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p/internal/downloads"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -111,7 +112,7 @@ func (c client) AskHeaders(ctx context.Context, p chainsync.Peer, locator []chai
 			return err
 		}
 		if c.n.downloads.Await(ctx, want) {
-			sleep(ctx, downloads.Trial/4, nil) // in which the winner's last headers are checked
+			waits.Sleep(ctx, downloads.Trial/4) // in which the winner's last headers are checked
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

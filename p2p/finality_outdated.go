@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -57,7 +58,7 @@ func (o *outdatedCheck) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	checked := map[peer.ID]time.Time{}
-	for ; ctx.Err() == nil && o.proof.Load() == nil; sleep(ctx, outdatedEvery, nil) {
+	for ; ctx.Err() == nil && o.proof.Load() == nil; waits.Sleep(ctx, outdatedEvery) {
 		maps.DeleteFunc(checked, func(_ peer.ID, at time.Time) bool { return time.Since(at) >= 3*outdatedEvery })
 		for _, id := range o.suspects() {
 			if _, recently := checked[id]; recently {

@@ -26,7 +26,7 @@ func (n *Network) AwaitHandshake(ctx context.Context, id peer.ID) error {
 		if isOver, err := r.handshakeOutcome(lacksStatus); isOver {
 			return err
 		}
-		sleep(ctx, retryDelay/4, changed) // A new guest does not close that channel.
+		awaitAtMost(ctx, retryDelay/4, changed) // A new guest does not close that channel.
 	}
 	return ctx.Err()
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -55,10 +57,8 @@ func (p *udpProber) startIfDue(ctx context.Context) {
 	}
 	p.started = time.Now()
 	p.running.Go(func() {
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, udpProbeDelay-time.Since(conn.Stat().Opened)) {
 			return
-		case <-time.After(udpProbeDelay - time.Since(conn.Stat().Opened)):
 		}
 		observed, err := askObservedAddr(ctx, p.n.host.Network(), conn.RemotePeer(), addr)
 		p.n.log.Debug("asked a peer for this node's public UDP address", "peer", conn.RemotePeer(), "addr", observed, "error", err)

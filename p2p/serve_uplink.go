@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // If many peers fetch from a slow uplink at once, each answer can fall below the floor, and none of them would ever end.
@@ -49,7 +50,7 @@ func (s *server) awaitUplink(ctx context.Context, st *syncStream) bool {
 	if !s.isUplinkTaken(st) {
 		return true
 	}
-	sleep(ctx, transfer.Silence*4/5, nil)
+	waits.Sleep(ctx, transfer.Silence*4/5)
 	return !s.isUplinkTaken(st)
 }
 
@@ -62,7 +63,7 @@ func (s *server) shareUplink(st *syncStream) (stop func()) {
 				_ = st.Reset()
 				return
 			}
-			sleep(ctx, uplinkCheck, nil)
+			waits.Sleep(ctx, uplinkCheck)
 		}
 	})
 	return func() {

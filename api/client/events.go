@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -206,7 +207,7 @@ func (s *subscription) run(ctx context.Context) error {
 		case s.received: // reconnect at once
 			pause = minPause
 		default:
-			sleep(ctx, max(pause, s.client.boundPause(pauseOf(err))))
+			waits.Sleep(ctx, max(pause, s.client.boundPause(pauseOf(err))))
 			pause = min(2*pause, maxPause)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 func TestUnderRules2ConfirmationsCountOnlyInAFinalBlock(t *testing.T) {
@@ -55,7 +56,7 @@ func TestWaitDoesNotAskTheNodeForEveryBlock(t *testing.T) {
 			stream, events := io.Pipe()
 			go func() {
 				defer events.Close()
-				for sleep(r.Context(), 5*time.Millisecond) {
+				for waits.Sleep(r.Context(), 5*time.Millisecond) {
 					_, _ = io.WriteString(events, "event: final\ndata: {}\n\n")
 				}
 			}()

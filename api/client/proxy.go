@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -192,7 +193,7 @@ func (c *Client) repeat(ctx context.Context, method string, try func() error) er
 		if isThrottled := away != nil && away.status == http.StatusTooManyRequests; p.report != nil && !isThrottled {
 			p.report(err)
 		}
-		if !sleep(ctx, c.boundPause(wait)) {
+		if !waits.Sleep(ctx, c.boundPause(wait)) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}
@@ -216,14 +217,4 @@ func (c *Client) patience(p persistence, method string, away *awayError, began t
 		progress = min(max(0, last.Sub(began)), callTimeout)
 	}
 	return max(limit, progress+limitedFor)
-}
-
-// sleep waits for a time, and reports whether ctx has not ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // SettledConfirmations is how many a transaction needs on a chain without validators. A short reorg
@@ -70,7 +71,7 @@ func (w *wait) run(ctx context.Context) error {
 		}
 		again := w.report(err)
 		if p, ok := errors.AsType[*Problem](err); ok { // Client.open obeys a proxy
-			sleep(ctx, pauseOf(p))
+			waits.Sleep(ctx, pauseOf(p))
 		}
 		if again {
 			continue

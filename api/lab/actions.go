@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Action is something that a lab does to its network.
@@ -390,9 +391,7 @@ func await(ctx context.Context, what string, ok func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
 	for !ok() {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("wait for %s: %w", what, ctx.Err())
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -298,9 +299,7 @@ func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
 // Play does the steps one after the other, and reports what happened.
 func (l *Lab) Play(ctx context.Context, steps []Step, report func(Event)) error {
 	for _, step := range steps {
-		select {
-		case <-time.After(step.Wait):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, step.Wait) {
 			return ctx.Err()
 		}
 		e, err := l.Do(ctx, step.Do, step.Node)

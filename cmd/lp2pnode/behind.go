@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // behindWait is how long a command waits for a node that is behind and lacks what it looks up.
@@ -40,10 +41,8 @@ func (c *cli) awaitPin(ctx context.Context, node *client.Client, timeout time.Du
 		case left == time.Nanosecond:
 			return 0, fmt.Errorf("the node at %s has not reached its pinned block within %s", node.Redacted(), timeout)
 		}
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, pinPollInterval) {
 			return 0, ctx.Err()
-		case <-time.After(pinPollInterval):
 		}
 	}
 }

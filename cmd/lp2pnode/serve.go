@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // serveCommand is the command serve.
@@ -215,9 +216,7 @@ func (s *serveCommand) open(ctx context.Context, startup *httpguard.Startup, log
 			log.Warn("waiting for the node", "error", err, "hint", hint)
 			startup.Report("waiting for the node")
 		}
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, 500*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/lp2pnode/internal/devchain"
 	"github.com/lp2pnode/lp2pnode/internal/abbrev"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // waiter waits for the confirmations of a transaction. It shows on stderr how far the transaction
@@ -119,14 +120,9 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 	})
 	var checker sync.WaitGroup
 	checker.Go(func() {
-		for {
-			select {
-			case <-waiting.Done():
-				return
-			case <-time.After(checkInterval):
-				w.warn(waiting)
-				startTimeout() // A node that is repairing its store answers only with errors.
-			}
+		for waits.Sleep(waiting, checkInterval) {
+			w.warn(waiting)
+			startTimeout() // A node that is repairing its store answers only with errors.
 		}
 	})
 	status, err := w.node.WaitFor(waiting, w.id, confirmations, func(s *client.TxStatus) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // usualAnswer is how long a command waits for a node before it asks whether the node is starting.
@@ -22,10 +23,8 @@ func (w *nodeWarnings) explainWait(ctx context.Context, node *client.Client) (st
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, usualAnswer) {
 			return
-		case <-time.After(usualAnswer):
 		}
 		ready, err := node.Ready(ctx)
 		if err != nil || len(ready.Checks) == 0 || ready.Checks[0].Code != httpguard.CodeStarting {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/crypto/pb"
@@ -77,7 +78,12 @@ func (h hostKey) signPeerRecord(message []byte) ([]byte, error) {
 	for {
 		signature, err := h.key.Sign(context.Background(), message)
 		watched := h.key.external.state().watched
-		if err == nil || watched == nil || !sleep(probeFailing, watched) {
+		if err == nil || watched == nil {
+			return signature[:], err
+		}
+		select {
+		case <-time.After(probeFailing):
+		case <-watched:
 			return signature[:], err
 		}
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/record"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const signTime = 130 * time.Millisecond
@@ -106,7 +108,7 @@ func TestHandshakesGetOnlyTheirShareOfTheSigner(t *testing.T) {
 				}
 			})
 		}
-		for sleep(370*time.Millisecond, ctx.Done()) {
+		for waits.Sleep(ctx, 370*time.Millisecond) {
 			began := time.Now()
 			must(k.Sign(t.Context(), []byte("vote")))
 			if took := time.Since(began); took > 2*signTime {

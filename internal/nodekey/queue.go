@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -124,7 +125,7 @@ func (q *queue) signForPeer(ctx context.Context, message []byte, isHandshake boo
 			return q.call(ctx, message, isHandshake)
 		}
 		<-q.turn
-		sleep(early, waiting.Done())
+		waits.Sleep(waiting, early)
 	}
 }
 
@@ -231,15 +232,5 @@ func take(ctx context.Context, turn chan<- struct{}) error {
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	}
-}
-
-// sleep reports whether d has passed before done was closed.
-func sleep(d time.Duration, done <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-done:
-		return false
 	}
 }

@@ -3,6 +3,8 @@ package nodekey
 import (
 	"context"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -67,10 +69,10 @@ func (q *queue) watch(ctx context.Context, changed func(error)) {
 func (q *queue) awaitRetry(ctx context.Context) {
 	a, ok := q.signer.(agent)
 	if !ok {
-		sleep(time.Until(q.state().retry), ctx.Done())
+		waits.Sleep(ctx, time.Until(q.state().retry))
 		return
 	}
-	for sleep(probeFailing, ctx.Done()) {
+	for waits.Sleep(ctx, probeFailing) {
 		listing, cancel := context.WithTimeout(ctx, timeout)
 		err := a.CheckListed(listing)
 		isSilent := err != nil && listing.Err() != nil

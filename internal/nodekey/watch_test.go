@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // askingAgent shows a dialogue for each signature, and answers nothing else meanwhile, like OpenSSH's agent.
@@ -133,7 +134,7 @@ func TestAnswersUseAnIdleSignerAndHoldUpNothingElse(t *testing.T) {
 				}
 			})
 		}
-		for sleep(5*time.Second, ctx.Done()) {
+		for waits.Sleep(ctx, 5*time.Second) {
 			began := time.Now()
 			must(k.Sign(t.Context(), []byte("vote")))
 			must(k.Libp2p().Sign([]byte("handshake")))

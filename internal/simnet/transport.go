@@ -16,6 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // tcpTransport is a libp2p transport over simulated TCP. Encryption and multiplexing are
@@ -176,10 +178,8 @@ func (m *Machine) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 		if lost {
 			wait = retry
 		}
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, wait) {
 			return nil, opError("dial", to, context.Cause(ctx))
-		case <-time.After(wait):
 		}
 		if !lost {
 			return m.connect(to)

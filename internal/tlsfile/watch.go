@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -47,9 +48,7 @@ func (c *Certificate) Watch(ctx context.Context) {
 		if left := time.Until(c.Expires()); left >= 0 {
 			pause = min(pause, max(left/8, time.Second)) // A certificate may last only minutes.
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // syncInterval is how often Sync asks a node that is not ready.
@@ -39,10 +40,7 @@ func (a *App) awaitReadyNode(ctx context.Context) (final uint64, ok bool) {
 		if s, err := a.node.Status(ctx); err == nil && a.notReady(s, applied) == "" {
 			return s.Final.Height, true
 		}
-		select {
-		case <-time.After(min(a.poll, syncInterval)):
-		case <-ctx.Done():
-		}
+		waits.Sleep(ctx, min(a.poll, syncInterval))
 	}
 	return 0, false
 }

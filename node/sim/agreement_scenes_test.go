@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/internal/token"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -614,7 +615,7 @@ func playCensoredRecord(w *witness) {
 	s.Record(0)
 	stop := s.abuse(s.Nodes[1:], func(c cartel) {
 		c.gossip(c.members[0], c.branch(2, nowMS()-1000, "", 0))
-		_ = sleep(c.ctx, time.Second)
+		waits.Sleep(c.ctx, time.Second)
 	})
 	defer stop()
 	s.awaitCause(s.Nodes[0], condition.RecordsLeftOut)

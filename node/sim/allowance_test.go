@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -102,7 +103,7 @@ func TestFaultyProducerCannotCensorWithTheDebt(t *testing.T) {
 		{name: "dates-ahead", step: func(c cartel) { c.fill(nowMS() + 90) }},
 		{name: "holds-its-turn", step: func(c cartel) {
 			if c.turn() > 0 {
-				_ = sleep(c.ctx, 680*milli)
+				waits.Sleep(c.ctx, 680*milli)
 			}
 			c.fill(nowMS() - 10)
 		}},

@@ -26,6 +26,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -224,7 +225,7 @@ func (b *Bad) stop() error {
 
 // every calls f repeatedly until ctx ends, with pauses.
 func every(ctx context.Context, pause time.Duration, f func()) {
-	for sleep(ctx, pause) == nil {
+	for waits.Sleep(ctx, pause) {
 		f()
 	}
 }
@@ -267,16 +268,4 @@ func (b *Bad) header(note string) chain.Header { return b.headerOn(b.ledger.Tip(
 
 func (b *Bad) headerOn(s chain.State, note string) chain.Header {
 	return s.NextHeader(b.address, note, max(uint64(time.Now().UnixMilli()), s.Tip.Timestamp+1))
-}
-
-// sleep returns nil after d, or an error when ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

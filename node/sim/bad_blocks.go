@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -173,11 +174,11 @@ func Futures(perSecond int) Behaviour {
 // a test can measure the memory before it.
 func Transactions(perSecond, total int) Behaviour {
 	return Behaviour{Name: "transaction floods", Run: func(ctx context.Context, b *Bad) {
-		if sleep(ctx, 70*time.Second) != nil {
+		if !waits.Sleep(ctx, 70*time.Second) {
 			return
 		}
 		for count := range total {
-			if sleep(ctx, time.Second/time.Duration(perSecond)) != nil {
+			if !waits.Sleep(ctx, time.Second/time.Duration(perSecond)) {
 				return
 			}
 			tx := b.sim.sign(b.record(fmt.Sprint(b.Number, count)))

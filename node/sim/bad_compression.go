@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // emptyDeflateBlock is a stored block without content.
@@ -14,7 +16,7 @@ const emptyDeflateBlock = "\x00\x00\x00\xff\xff"
 // with streams that keep them and carry one of the messages. It runs until ctx ends.
 func (b *Bad) writeCompressedGossip(ctx context.Context, messages [][]byte) {
 	// A new stream of gossip replaces the last one, so these go out halfway between those without compression.
-	if sleep(ctx, time.Second/4) != nil {
+	if !waits.Sleep(ctx, time.Second/4) {
 		return
 	}
 	invalid := invalidCompression()

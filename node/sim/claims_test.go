@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -363,12 +364,12 @@ func TestLargeBlocksCannotKeepProducersWaiting(t *testing.T) {
 						slot++
 					}
 					if p.SlotStart(slot+1) > nowMS() {
-						_ = sleep(ctx, 10*milli)
+						waits.Sleep(ctx, 10*milli)
 						continue
 					}
 					present := c.branch(1, p.SlotStart(slot+1)-1, "", 0) // a side block, which ends the other member's mark of absence
 					c.deliver(append(c.branch(1, p.SlotStart(slot)-1, "", 0, c.own(2000)...), present...))
-					_ = sleep(ctx, 1990*milli)
+					waits.Sleep(ctx, 1990*milli)
 				}
 			})()
 			time.Sleep(100 * milli)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -113,7 +114,7 @@ func (l mixedLedger) changing(v *faultyValidator) func(context.Context) {
 			l.logf("%s: %s", v, strings.Join(names, ", "))
 			v.voting.Store(&votes)
 			stop := l.misbehave(all...)
-			_ = sleep(ctx, time.Duration(2000+rng.IntN(13_000))*milli)
+			waits.Sleep(ctx, time.Duration(2000+rng.IntN(13_000))*milli)
 			stop()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -94,7 +95,7 @@ func (c cartel) keepInOpenTip() {
 		}
 		c.deliver(blocks)
 		state = must(l.StateAt(blocks[count-1].PrevHash))
-		_ = sleep(c.ctx, 1950*milli)
+		waits.Sleep(c.ctx, 1950*milli)
 	}
 	<-c.ctx.Done()
 }
@@ -109,7 +110,7 @@ func (c cartel) buryUnderHalves() {
 	for txs := c.pooled(); c.ctx.Err() == nil; txs = c.own(1) {
 		count := 1 + int(c.ledger().Tip().Tip.Height%2)
 		c.deliver(c.branch(count, 0, "", count-1, txs...))
-		_ = sleep(c.ctx, 45*milli)
+		waits.Sleep(c.ctx, 45*milli)
 	}
 }
 
@@ -123,7 +124,7 @@ func (c cartel) buryUnderPairs() {
 		earlier := c.pooled()
 		c.send(c.own(1))
 		c.skipToOwnPair(0, earlier...)
-		_ = sleep(c.ctx, 450*milli)
+		waits.Sleep(c.ctx, 450*milli)
 	}
 }
 
@@ -131,7 +132,7 @@ func (c cartel) buryUnderPairs() {
 func (c cartel) drip() {
 	txs := c.pooled()
 	if c.skipToOwnPair(stale(), txs[:min(len(txs), 1)]...) {
-		_ = sleep(c.ctx, 480*milli)
+		waits.Sleep(c.ctx, 480*milli)
 	}
 }
 
@@ -160,7 +161,7 @@ func (c cartel) fillPools(nonce uint64) {
 func (c cartel) holdBehindBacklog() {
 	if c.skipToOwnPair(stale(), c.own(1600)...) {
 		c.fillPools(0)
-		for held := true; held && sleep(c.ctx, 1900*milli) == nil; {
+		for held := true; held && waits.Sleep(c.ctx, 1900*milli); {
 			held = c.skipToOwnPair(stale(), c.own(1600)...)
 		}
 		<-c.ctx.Done()
@@ -186,7 +187,7 @@ func (c cartel) split() {
 	for _, blocks := range versions {
 		c.deliver(blocks)
 	}
-	_ = sleep(c.ctx, 450*milli)
+	waits.Sleep(c.ctx, 450*milli)
 }
 
 // sendOrphans publishes blocks whose parents it withholds, so that the nodes wait for them.
@@ -196,7 +197,7 @@ func (c cartel) sendOrphans() {
 			_ = c.network().PublishBlock(c.ctx, blocks[1])
 		}
 	}
-	_ = sleep(c.ctx, 95*milli)
+	waits.Sleep(c.ctx, 95*milli)
 }
 
 // withheldPairs is a ledger that shows the headers of blocks which it never sends.

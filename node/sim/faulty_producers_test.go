@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -138,7 +139,7 @@ func (c cartel) hold(stuffing int, first, second time.Duration) {
 		if c.turn() > 0 { // It keeps its next turn.
 			c.deliver(c.branch(1, stale(), "", 0))
 		}
-		_ = sleep(c.ctx, 20*milli)
+		waits.Sleep(c.ctx, 20*milli)
 		return
 	}
 	if count > 0 {
@@ -146,9 +147,9 @@ func (c cartel) hold(stuffing int, first, second time.Duration) {
 	} else {
 		first = 450 * milli
 	}
-	_ = sleep(c.ctx, first)
+	waits.Sleep(c.ctx, first)
 	c.deliver(c.branch(1, stale(), "", 0, c.own(stuffing)...))
-	_ = sleep(c.ctx, second)
+	waits.Sleep(c.ctx, second)
 }
 
 // leave keeps the tip at a height of one parity, with so many records in it.
@@ -156,7 +157,7 @@ func (c cartel) leave(parity uint64, records int, pause time.Duration) {
 	count := 1 + int((c.ledger().Tip().Tip.Height+parity+1)%2)
 	if len(c.branch(count, stale(), "", 0)) == count {
 		c.gossip(c.members[0], c.branch(count, stale(), "", count-1, c.own(records)...))
-		_ = sleep(c.ctx, pause)
+		waits.Sleep(c.ctx, pause)
 	}
 }
 
@@ -204,7 +205,7 @@ func producerFaults() []producerFault {
 		}},
 		{name: "is-slow", step: func(c cartel) {
 			if c.turn() > 0 && c.recordsWait() {
-				_ = sleep(c.ctx, 480*milli)
+				waits.Sleep(c.ctx, 480*milli)
 				c.gossip(c.members[0], c.branch(c.turn(), nowMS()-200, "", 0))
 			}
 		}},
@@ -363,7 +364,7 @@ func testRecordsAreLeftOut(t *testing.T, mode rulesMode) {
 	}
 	stop := s.abuse(s.Nodes[3:], func(c cartel) {
 		c.gossip(c.members[0], c.branch(2, nowMS()-1000, "", 0))
-		_ = sleep(c.ctx, time.Second)
+		waits.Sleep(c.ctx, time.Second)
 	})
 	s.await("a failing check", 15*time.Second, each(s.Nodes[:1], func(*Node) bool { return inclusion().Code == "records_left_out" }))
 	for _, command := range []string{"expel", "ban add"} {

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // fillDownlink lets another program download at a node's machine until ctx ends.
@@ -57,7 +58,7 @@ func (b *Bad) sendPartsSlowly() {
 		line := append(slices.Clone(chain.NewTransaction(tx).Raw()), '\n')
 		for {
 			for part := range slices.Chunk(line, 600) {
-				if _, err := st.Write(part); err != nil || sleep(b.sim.t.Context(), time.Second) != nil {
+				if _, err := st.Write(part); err != nil || !waits.Sleep(b.sim.t.Context(), time.Second) {
 					return
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // This file has the lies by which a peer makes a node wait for something that never comes.
@@ -34,7 +35,7 @@ func trickle(b *Bad, types ...string) {
 				_, _ = st.Write(append(slices.Clone(l), '\n'))
 			}
 		}
-		for slices.Contains(types, r.Type) && sleep(b.sim.t.Context(), 1500*milli) == nil {
+		for slices.Contains(types, r.Type) && waits.Sleep(b.sim.t.Context(), 1500*milli) {
 			if _, err := st.Write([]byte(" ")); err != nil {
 				return
 			}
@@ -108,7 +109,7 @@ func waitingChildren(v *faultyValidator) func(context.Context) {
 			h.Sign(v.seed[:ed25519.SeedSize])
 			v.publish(ctx, chain.NewBlock(h, txs))
 			after := tip.Extend(&h)
-			for i := 0; i < 5500 && sleep(ctx, 10*milli) == nil; i++ {
+			for i := 0; i < 5500 && waits.Sleep(ctx, 10*milli); i++ {
 				child := after.NextHeader(v.address, fmt.Sprint(i), at+1)
 				child.TxCount, child.TxRoot = chain.TxSummary(nil)
 				child.Sign(v.seed[:ed25519.SeedSize])

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // existingReceipt returns the receipt that the receipt file has, or nil if that can be written.
@@ -113,9 +114,7 @@ func (r *recording) awaitStanding(ctx context.Context, id chain.Hash) (supersede
 		case time.Now().After(end):
 			return false, fmt.Errorf("the node cannot say whether the record of %s still holds, because %s: try again later, or ask another node", r.Receipt, behind)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, time.Second) {
 			return false, ctx.Err()
 		}
 	}

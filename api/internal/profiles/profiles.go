@@ -7,7 +7,6 @@ package profiles
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
 	"html"
 	"io"
@@ -22,6 +21,8 @@ import (
 	"time"
 
 	"github.com/google/pprof/profile"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Register adds the routes below a path that ends with a slash.
@@ -101,7 +102,7 @@ func serveDelta(w http.ResponseWriter, r *http.Request, p *pprof.Profile, debug 
 	}
 	var earlier, later bytes.Buffer
 	err := p.WriteTo(&earlier, 0)
-	sleep(r.Context(), period)
+	waits.Sleep(r.Context(), period)
 	err = cmp.Or(err, r.Context().Err(), p.WriteTo(&later, 0))
 	var delta *profile.Profile
 	if err == nil {
@@ -143,7 +144,7 @@ func (rec recording) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer rec.stop()
-	sleep(r.Context(), cmp.Or(periodOf(r), rec.usual))
+	waits.Sleep(r.Context(), cmp.Or(periodOf(r), rec.usual))
 }
 
 // periodOf returns the parameter seconds, or 0 unless that is a positive number.
@@ -158,11 +159,4 @@ func periodOf(r *http.Request) time.Duration {
 func setAttachment(w http.ResponseWriter, name string) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name))
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -154,7 +155,7 @@ func (a *aggregator) run(ctx context.Context, kind itemKind) {
 		case <-ctx.Done():
 			return
 		}
-		if items > 0 && !sleep(ctx, time.Until(a.nextSeal(sealed, items))) {
+		if items > 0 && !waits.Sleep(ctx, time.Until(a.nextSeal(sealed, items))) {
 			return
 		}
 		select {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve/keytable"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -38,7 +39,7 @@ func (j *journal) repeat(ctx context.Context, due <-chan struct{}, task func() e
 	for ctx.Err() == nil {
 		if err := task(); err != nil && ctx.Err() == nil {
 			j.log.Warn("cannot shorten the journal", "error", err)
-			sleep(ctx, sweepRetryPause)
+			waits.Sleep(ctx, sweepRetryPause)
 		}
 		select {
 		case <-due:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // The gateway's clock may be wrong, and a key that has expired is gone for good. So the chain is a second
@@ -39,7 +41,7 @@ func (j *journal) oldest() int64 {
 
 // followChainTime keeps the journal's time of the chain current until ctx ends.
 func (rec *recorder) followChainTime(ctx context.Context) {
-	for sleep(ctx, chainTimeInterval) {
+	for waits.Sleep(ctx, chainTimeInterval) {
 		_ = rec.askChainTime(ctx) // Keys only last longer meanwhile, and /readyz reports a node that is away.
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // sendGathered sends the requests that arrive within gatherFor.
 func (rec *recorder) sendGathered(ctx context.Context) {
-	sleep(ctx, gatherFor)
+	waits.Sleep(ctx, gatherFor)
 	rec.mu.Lock()
 	group := rec.gathered
 	rec.gathered = nil
@@ -119,7 +120,7 @@ func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 	if ctx.Err() == nil {
 		rec.delayed(r, why)
 	}
-	if !sleep(ctx, retryPause) {
+	if !waits.Sleep(ctx, retryPause) {
 		rec.end(r, recorded{}, errStopping)
 		return
 	}
@@ -131,7 +132,7 @@ func (rec *recorder) retry(ctx context.Context, r *request, sent client.Sent) {
 func (rec *recorder) awaitCertainty(ctx context.Context, r *request) chain.Hash {
 	for {
 		back, err := rec.hasReturned(ctx, r.key)
-		if err == nil || !sleep(ctx, retryPause) {
+		if err == nil || !waits.Sleep(ctx, retryPause) {
 			return back
 		}
 		rec.delayed(r, err)

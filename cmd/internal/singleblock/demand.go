@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -76,10 +76,8 @@ func demandOnce(ctx context.Context, node *client.Client, request client.MineReq
 		return nil, p, nil
 	}
 	for range demandTries - 1 {
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, renewAfter) {
 			return nil, nil, ctx.Err()
-		case <-time.After(renewAfter):
 		}
 		if blocks, err := node.MineBlocks(ctx, request); err == nil {
 			return blocks, nil, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/miner"
 )
 
@@ -84,10 +85,8 @@ func FromTemplates(node *client.Client, payee chain.Address, text string, waitin
 			if isFirst {
 				waiting(err)
 			}
-			select {
-			case <-ctx.Done():
+			if !waits.Sleep(ctx, renewAfter) {
 				return nil, ctx.Err()
-			case <-time.After(renewAfter):
 			}
 		}
 	}

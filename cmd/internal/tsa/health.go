@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/certlife"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -129,9 +130,7 @@ func (a *authority) watch(ctx context.Context) {
 		if wasValid {
 			pause = min(pause-time.Second, first.NotAfter.Sub(now)) + time.Second
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -111,10 +112,8 @@ func (s *State) fetchList(ctx context.Context, cfg *Config, h host.Host) error {
 			failures, reported = 0, a.Missing
 			cfg.Report(Event{Missing: a.Missing})
 		}
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, cfg.Poll*time.Duration(min(max(failures, 1), 4))) {
 			return ctx.Err()
-		case <-time.After(cfg.Poll * time.Duration(min(max(failures, 1), 4))):
 		}
 	}
 }

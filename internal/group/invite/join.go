@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/group/members"
 	"github.com/lp2pnode/lp2pnode/internal/peerstream"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -120,10 +121,8 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string, opti
 		if !errors.As(err, new(connectionError)) || attempt == maxAttempts || time.Since(began) > retryFor {
 			return params, group, err
 		}
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, rand.N(time.Duration(attempt)*time.Second)) {
 			return params, group, err
-		case <-time.After(rand.N(time.Duration(attempt) * time.Second)):
 		}
 	}
 }

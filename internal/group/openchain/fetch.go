@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -108,10 +109,8 @@ func keepAsking(ctx context.Context, h host.Host, entry bootstrap.Entry, within 
 		if first == nil {
 			first = errors.New(bootstrap.Reason(err))
 		}
-		select {
-		case <-trying.Done():
+		if !waits.Sleep(trying, retryAfter) {
 			return Found{}, first
-		case <-time.After(retryAfter):
 		}
 	}
 }

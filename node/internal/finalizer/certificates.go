@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // A node fetches the certificates that it has missed, so that its receipts have the same dates as
@@ -72,10 +73,7 @@ func (f *Finalizer) fillGaps(ctx context.Context) error {
 			pause = time.Minute
 		}
 		if !goOn {
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
+			waits.Sleep(ctx, pause)
 			f.awaitGap(ctx, decided)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/hashlimitfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/miner"
 )
 
@@ -129,10 +130,7 @@ func (s *Sealer) Seal(ctx context.Context, h chain.Header) (chain.Header, error)
 	}
 	if s.cfg.PeerHeight() >= h.Height && s.waits < maxWaits {
 		s.waits++
-		select {
-		case <-ctx.Done():
-		case <-time.After(waitForSync):
-		}
+		waits.Sleep(ctx, waitForSync)
 		return h, miner.ErrRenew
 	}
 	if err := s.decide(context.WithoutCancel(ctx), h); err != nil { // New blocks of the others must not interrupt it.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 )
@@ -62,12 +63,10 @@ func (c *slotClock) Seal(ctx context.Context, h chain.Header) (chain.Header, err
 	if !c.early {
 		return c.signer.Seal(ctx, h)
 	}
-	select {
-	case <-time.After(time.UnixMilli(int64(h.Timestamp)).Sub(c.signer.Now())):
-		return h, miner.ErrRenew
-	case <-ctx.Done():
+	if !waits.Sleep(ctx, time.UnixMilli(int64(h.Timestamp)).Sub(c.signer.Now())) {
 		return h, ctx.Err()
 	}
+	return h, miner.ErrRenew
 }
 
 // Hashes implements miner.Sealer.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -176,9 +177,7 @@ func (c *Caller) askAll(ctx context.Context, peers []peer.ID) <-chan answer {
 	}
 	asking.Go(func() {
 		if suffice {
-			select {
-			case <-time.After(relayAfter):
-			case <-ctx.Done():
+			if !waits.Sleep(ctx, relayAfter) {
 				return
 			}
 		}

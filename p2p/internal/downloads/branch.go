@@ -2,9 +2,9 @@ package downloads
 
 import (
 	"context"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // Branch is a list of consecutive blocks that the node is fetching. Its download should end once finality has ruled it
@@ -48,10 +48,8 @@ func (b Branch) Watch(ctx context.Context, l Ledger, end func()) (stop func()) {
 	go func() {
 		defer close(done)
 		for pause := Trial; ; pause = checkInterval {
-			select {
-			case <-ctx.Done():
+			if !waits.Sleep(ctx, pause) {
 				return
-			case <-time.After(pause):
 			}
 			if b.IsRuledOut(l) {
 				end()

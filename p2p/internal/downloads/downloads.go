@@ -34,6 +34,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/transfer"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -221,10 +222,7 @@ func (t *Table) Await(ctx context.Context, want Want) (isAlone bool) {
 		if !mustWait {
 			break
 		}
-		select {
-		case <-time.After(checkInterval / 2):
-		case <-ctx.Done():
-		}
+		waits.Sleep(ctx, checkInterval/2)
 	}
 	return isAlone
 }

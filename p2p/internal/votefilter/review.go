@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // The copies that a Filter withholds would have bypassed a slow link, and exposed an author that sends different
@@ -35,10 +36,8 @@ func (f *Filter) reviewVotes(ctx context.Context) {
 		case <-f.accepted:
 		}
 		votes := f.takeUnreviewed()
-		select {
-		case <-ctx.Done():
+		if !waits.Sleep(ctx, ReviewDelay) {
 			return
-		case <-time.After(ReviewDelay):
 		}
 		peers := f.randomValidators()
 		f.announce(f.review(votes, peers), peers...)

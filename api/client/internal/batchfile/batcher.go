@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -229,10 +230,7 @@ func (b *Batcher) retry[T any](ctx context.Context, try func() (T, error)) chan 
 			case b.failures <- err:
 			case <-ctx.Done():
 			}
-			select {
-			case <-time.After(Pause):
-			case <-ctx.Done():
-			}
+			waits.Sleep(ctx, Pause)
 		}
 	})
 	return result

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // unprovedError is the refusal of an ended ledger, with the file from which the next ledger has to go on.
@@ -68,7 +69,7 @@ func (w *follower) pathOfRecorded(ctx context.Context) string {
 			_ = log.Close() // it was only read
 			return log.Name()
 		}
-		if !w.catalog.isChanging(err) || time.Since(began) > batchfile.Patience || sleep(ctx, settleTime) != nil {
+		if !w.catalog.isChanging(err) || time.Since(began) > batchfile.Patience || !waits.Sleep(ctx, settleTime) {
 			return ""
 		}
 	}

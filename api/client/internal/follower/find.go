@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // errLost means that no file has the text that was read.
@@ -162,8 +163,8 @@ func (w *follower) awaitRecorded(ctx context.Context, f *batchfile.File) (*batch
 		default:
 			searched = c.hasLater()
 		}
-		if err := sleep(ctx, settleTime); err != nil {
-			return nil, err
+		if !waits.Sleep(ctx, settleTime) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }
@@ -230,8 +231,8 @@ func (w *follower) awaitNext(ctx context.Context) (*batchfile.Source, error) {
 		if w.tell(); err != nil && !errors.Is(err, errMoved) {
 			return nil, err
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
-			return nil, err
+		if !waits.Sleep(ctx, pollInterval) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // ErrCannotFollow means that Options.Follow is set for something that is no growing file.
@@ -80,7 +81,7 @@ func Follow(ctx context.Context, s batchfile.Chain, logFile, receiptFile string,
 				w.Warn(fmt.Errorf("the lines wait in %s, and recording goes on as soon as it can: %w", logFile, err))
 			}
 			wait = min(2*wait+batchfile.Pause, batchfile.Patience)
-			_ = sleep(ctx, wait) // the next try returns the error
+			waits.Sleep(ctx, wait) // the next try returns the error
 		}
 	}
 }
@@ -311,7 +312,7 @@ func (w *follower) warnOfUsedName(ctx context.Context) {
 // watch keeps scanning while a log waits for its last receipts, so that it can name each file that
 // retention removes during an outage.
 func (w *follower) watch(ctx context.Context) {
-	for sleep(ctx, pollInterval) == nil {
+	for waits.Sleep(ctx, pollInterval) {
 		_ = w.catalog.look(ctx) // the next log's scan returns the error
 	}
 }

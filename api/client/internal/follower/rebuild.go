@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 // openCatalog takes the known files from the state. It reports whether the state has any.
@@ -60,7 +61,7 @@ func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) 
 	hasLines := present != nil && present.Snapshot().Items > 0
 	c.locating = true
 	for err = c.scan(ctx); err == nil && c.unsettled; err = c.scan(ctx) {
-		_ = sleep(ctx, batchfile.Pause) // the scan returns the error
+		waits.Sleep(ctx, batchfile.Pause) // the scan returns the error
 	}
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/waits"
 )
 
 const (
@@ -100,8 +101,8 @@ func (t *tail) poll(ctx context.Context) error {
 	if !keepsLogOpen {
 		t.close()
 	}
-	if err := sleep(ctx, pollInterval); err != nil {
-		return err
+	if !waits.Sleep(ctx, pollInterval) {
+		return context.Cause(ctx)
 	}
 	live, err := statLog(t.catalog.livePath())
 	if err != nil {
@@ -269,13 +270,4 @@ func (t *tail) known() digest {
 		return e.Text
 	}
 	return t.text.digest()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
