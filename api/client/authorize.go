@@ -25,6 +25,27 @@ func (c *Client) UseLocalToken(dir string) *Client {
 	return c
 }
 
+// SetLocalToken sets [Client.Token] to the token of a data directory of this machine, if the directory's node listens at
+// the client's URL. Otherwise, and for a client of several nodes, it changes nothing. The name localhost stands for two
+// addresses, and another program may listen on the other one, so the client then takes the node's IP address as its URL,
+// and behaves as after [Client.UseLocalToken]. Do not call it while a request is under way.
+func (c *Client) SetLocalToken(dir string) {
+	if c.list != nil {
+		return
+	}
+	secret, nodeURL := token.Local(dir, c.url)
+	if secret == "" {
+		return
+	}
+	c.Token = secret
+	if nodeURL != c.url {
+		c.url = nodeURL
+		c.base = nodeURL
+		c.localDir = &dir
+		c.demanded.Store(nil) // It may lead to the former URL.
+	}
+}
+
 // IsPrivate reports whether a node has demanded a token in one of the client's calls so far, or whether its address has a
 // password. A file with what the client has read should then be for its owner alone.
 func (c *Client) IsPrivate() bool {

@@ -24,7 +24,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
-	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 // tokenVariable holds the token of a node on another machine.
@@ -200,7 +199,7 @@ func (o *options) quietClientAt(url string) *client.Client {
 	}
 	api.Token = o.env.tokenFor(url)
 	if api.Token == "" {
-		useTokenOf(o.node.DataDir, api)
+		api.SetLocalToken(o.node.DataDir)
 		api.UseLocalToken(o.node.DataDir)
 	}
 	return api
@@ -222,27 +221,9 @@ func authorize(ctx context.Context, api *client.Client) (*client.Status, error) 
 	}
 	status, err := localStatus(ctx, api)
 	if err == nil && api.Token == "" {
-		useTokenOf(status.DataDir, api)
+		api.SetLocalToken(status.DataDir)
 	}
 	return status, err
-}
-
-// useTokenOf gives a client the token of a data directory, if the client's node uses it. From then on,
-// the client has that node's own address, also for the links that a command prints.
-func useTokenOf(dir string, api *client.Client) {
-	secret, nodeURL := token.Local(dir, api.URL())
-	if secret != "" && nodeURL != api.URL() {
-		sender := api.HTTP
-		warn := api.OnWarning(nil)
-		trusted := api.TrustedRecoveries()
-		*api = *client.New(nodeURL).UseLocalToken(dir)
-		api.HTTP = sender
-		api.OnWarning(warn)
-		if trusted != nil {
-			api.TrustRecoveries(trusted...)
-		}
-	}
-	api.Token = secret
 }
 
 // localStatus returns the status of a node, with DataDir only if the node is on this machine. Other

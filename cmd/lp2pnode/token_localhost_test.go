@@ -72,7 +72,7 @@ func TestClientThatFindsATokenKeepsItsRecoveries(t *testing.T) {
 		if named != nil {
 			api.TrustRecoveries(named...)
 		}
-		useTokenOf(dir, api)
+		api.SetLocalToken(dir)
 		if got := api.TrustedRecoveries(); api.URL() != "http://127.0.0.1:1" || !reflect.DeepEqual(got, named) {
 			t.Errorf("want the recoveries %#v, got %#v at %s", named, got, api.URL())
 		}

@@ -46,7 +46,7 @@ func TestWarningsOutlastAChangeOfTheNodesAddress(t *testing.T) {
 	var out strings.Builder
 	warnings, api := &nodeWarnings{out: toFile(&out)}, client.New(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))
 	warnings.watch(api)
-	useTokenOf(dir, api)
+	api.SetLocalToken(dir)
 	if _, err := api.Pool(t.Context(), 0, 0); err != nil || api.URL() != server.URL {
 		t.Fatalf("want an answer of %s, got one of %s and %v", server.URL, api.URL(), err)
 	}
