@@ -7,7 +7,6 @@ import (
 
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -70,7 +69,6 @@ type translator struct {
 }
 
 func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *translator {
-	h.SetStreamHandler(bothFormsProtocol, func(st network.Stream) { _ = st.Close() })
 	return &translator{
 		host: h, rawBlock: rawBlock,
 		messages: must(lru.New[string, translation](keptMessages)), originals: must(lru.New[string, string](keptMessages)),
@@ -115,13 +113,13 @@ func (t *translator) RuleFor(ctx context.Context, id peer.ID) frames.Rule {
 	return &wholeBlocks{translator: t, to: id}
 }
 
-// acceptsCompact reports whether a peer accepts compact blocks too. The list of protocols of a peer that has just
-// started may be incomplete, so it asks before it relies on a missing protocol.
+// acceptsCompact reports whether a peer accepts compact blocks too, which every peer does that offers sync. The list of
+// protocols of a peer that has just started may be incomplete, so it asks before it relies on a missing protocol.
 func (t *translator) acceptsCompact(ctx context.Context, id peer.ID) bool {
-	if supports(t.host, id, bothFormsProtocol) {
+	if supports(t.host, id, syncProtocol) {
 		return true
 	}
-	st, err := peerstream.Open(ctx, t.host, id, bothFormsProtocol)
+	st, err := peerstream.Open(ctx, t.host, id, syncProtocol)
 	if err != nil {
 		return false
 	}

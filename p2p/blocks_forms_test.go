@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -105,7 +106,7 @@ func testForms(t *testing.T, size int, origin string) {
 		}{
 			{nil, block.Raw()},
 			{[]protocol.ID{transactionsProtocol}, block.Raw()},
-			{[]protocol.ID{transactionsProtocol, bothFormsProtocol}, bySize},
+			{[]protocol.ID{transactionsProtocol, syncProtocol}, bySize},
 		} {
 			s := subscribeTo(t, a, topicBlocks, inMesh, kind.protocols...)
 			checks = append(checks, func() { s.requireOnly(t, fmt.Sprint(kind.protocols, " in mesh: ", inMesh), kind.want) })
@@ -123,7 +124,7 @@ func testForms(t *testing.T, size int, origin string) {
 		err = subscribeTo(t, a, topicBlocks, true).Publish(t.Context(), block.Raw())
 	case "compact":
 		fillPools(t, block.Transactions, a)
-		err = subscribeTo(t, a, topicBlocks, true, transactionsProtocol, bothFormsProtocol).Publish(t.Context(), block.Compact())
+		err = subscribeTo(t, a, topicBlocks, true, transactionsProtocol, syncProtocol).Publish(t.Context(), block.Compact())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -138,9 +139,31 @@ func testForms(t *testing.T, size int, origin string) {
 func TestPeerThatHasJustStartedIsAskedWhichFormsItAccepts(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a, b := startPair(t)
-		must(0, a.host.Peerstore().RemoveProtocols(b.host.ID(), bothFormsProtocol))
+		must(0, a.host.Peerstore().RemoveProtocols(b.host.ID(), syncProtocol))
 		if a.gossip.translator.RuleFor(t.Context(), b.host.ID()) != nil {
 			t.Error("a node whose list of protocols is incomplete gets only whole blocks")
+		}
+	})
+}
+
+func TestProtocolsThatPeersProbeAreRegisteredBeforeGossip(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		listed := start(t, newMemory(testRules(t, "one")), nil).host.Mux().Protocols() // in the order of their registration
+		firstOfGossip := slices.IndexFunc(listed, func(p protocol.ID) bool { return slices.Contains(gossipProtocols, p) })
+		for _, p := range []protocol.ID{syncProtocol, transactionsProtocol, bothFormsProtocol} {
+			if at := slices.Index(listed, p); at < 0 || at > firstOfGossip {
+				t.Errorf("want %s before the protocols of GossipSub, got %v", p, listed)
+			}
+		}
+	})
+}
+
+func TestProbeOfTheLastReleaseIsAnswered(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		a, b := startPair(t)
+		answer, err := io.ReadAll(must(a.host.NewStream(t.Context(), b.host.ID(), "/lp2p/blocks/2")))
+		if err != nil || len(answer) > 0 {
+			t.Errorf("want a stream that is closed without data, got %q and %v", answer, err)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func (g *gossip) usesTopic(id peer.ID, name string) bool {
 	if name != topicTransactions {
 		return true
 	}
-	return !supports(g.n.host, id, transactionsProtocol) && !supports(g.n.host, id, bothFormsProtocol)
+	return !supports(g.n.host, id, transactionsProtocol)
 }
 
 // ignoreOfferedTransactions removes the IHAVE of the topic. If a transaction came over a stream

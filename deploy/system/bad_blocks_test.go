@@ -220,11 +220,13 @@ func listen(ctx context.Context, s *protocolPeer) *listener {
 	return l
 }
 
+// has reports whether the node has relayed a block in either form.
 func (l *listener) has(raw []byte) bool {
+	compacted, _, _ := compact(raw)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, block := range l.blocks {
-		if bytes.Equal(block, raw) {
+		if bytes.Equal(block, raw) || bytes.Equal(block, compacted) {
 			return true
 		}
 	}
