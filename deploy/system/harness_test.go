@@ -38,15 +38,6 @@ func start(t testing.TB, name string, args ...string) *process {
 	return p
 }
 
-// startDev runs the node of a new development chain with these further flags, and waits until its API answers.
-// Commands find the node, and the funded keys alice, bob and carol, with --data-dir and its Dir.
-func startDev(t testing.TB, args ...string) *process {
-	t.Helper()
-	p := newProcess(t, "development node", t.TempDir(), append([]string{"--dev"}, args...)...)
-	p.Start(t)
-	return p
-}
-
 // newProcess returns a node that does not run yet.
 func newProcess(t testing.TB, name, dir string, args ...string) *process {
 	return &process{&nodetest.Process{Program: []string{"lp2pnode"}, Args: args, Dir: dir}, t, name}
