@@ -12,7 +12,7 @@ func TestREADMEHasTheFiguresOfTheManual(t *testing.T) {
 	for _, row := range []struct{ inREADME, page, onPage string }{
 		{"computes # million hashes", "performance.md", "| the kernel for AVX-512 | # |"},
 		{"# million with only AVX2", "performance.md", "| the kernel for AVX2 | # |"},
-		{"a new empty block in about # ms", "performance.md", "| 10 | empty | # |"},
+		{"a new empty block in # ms", "performance.md", "| 10 | empty | # |"},
 		{"its final receipt after # ms", "performance.md", "at a sustained 20 records a second | # ms"},
 		{"returns # receipts a second", "performance.md", "with one validator | # |"},
 		{"# proofs of aggregated events", "performance.md", "with four validators | # |"},

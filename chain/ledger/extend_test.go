@@ -14,6 +14,9 @@ func TestBlocksThatExtendTheTipNeverCauseAReorg(t *testing.T) {
 	if added, err := w.ledger.ExtendTip(src, w.grow("a1", "g")); added != 1 || err != nil {
 		t.Fatalf("want one block on the tip, got %d, %v", added, err)
 	}
+	if added, err := w.ledger.ExtendTip(src); added != 0 || err != nil {
+		t.Errorf("want nothing for no blocks, got %d, %v", added, err)
+	}
 	before := w.ledger.Tip().Tip
 	added, err := w.ledger.ExtendTip(src, w.grow("b1", "g"), w.grow("b2", "b1"))
 	if added != 0 || !errors.Is(err, ledger.ErrNotTip) || w.ledger.Tip().Tip.Hash != before.Hash {
