@@ -116,6 +116,7 @@ func (s *repairSweep) describe(file, receipt string) {
 		"{ref}": fmt.Sprint(r.Header.Height), "{name}": "north", "{number}": "0", "{file}": file, "{receipt}": receipt,
 	}
 	s.bodies = map[string]string{
+		"POST /v1/admin/blocks": `{"parent":"{id}","count":1}`,
 		"POST /v1/transactions": string(tx.Raw()), "POST /v1/transactions/batch": string(tx.Raw()), "POST /v1/explain": string(tx.Raw()),
 		"POST /v1/blocks":          string(chain.NewBlock(r.Tip, nil).Raw()),
 		"POST /v1/receipts/verify": string(raw), "POST /v1/admin/backup": `{"dir":"{new}"}`,

@@ -81,7 +81,7 @@ what has become of it.`,
 			w.timeout, w.final = timeout, confirmations == client.UntilFinal
 			status, err = w.wait(ctx, confirmations, waitText(confirmations))
 			if _, isDropped := errors.AsType[*client.DroppedError](err); isDropped || errors.Is(err, errStillUnknown) {
-				if lost, _ := payments.FindLost(ctx, node, id.String()); len(lost) > 0 && lost[0].Amount > 0 {
+				if lost, _ := payments.FindLost(ctx, node, id.String()); len(lost) > 0 && lost[0].Payment != nil {
 					advised = advised.ForPayment()
 				}
 				return withAdvice(err)
@@ -93,7 +93,7 @@ what has become of it.`,
 			return err
 		}
 		report := newTxReport(ctx, node, status)
-		if report.Reverted != nil && report.Reverted.Amount > 0 {
+		if report.Reverted != nil && report.Reverted.Payment != nil {
 			advised = advised.ForPayment()
 		}
 		text := func(out *printer, r txReport) {

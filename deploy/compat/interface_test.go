@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,7 +28,8 @@ func TestReleaseFreezesTheFlagsThatAShortHelpLeavesOut(t *testing.T) {
 	t.Parallel()
 	today := newProgram(t, todaysProgram(t), t.TempDir())
 	today.listCommands("", "run")
-	ofNode := today.facts.sorted()
+	// Only a node takes --dev, which is no setting.
+	ofNode := slices.DeleteFunc(today.facts.sorted(), func(fact string) bool { return fact == "flag run --dev" })
 	for _, command := range []string{"found", "join", "doctor", "config"} {
 		today.listCommands("", command)
 		for _, fact := range ofNode {

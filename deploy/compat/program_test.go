@@ -104,10 +104,15 @@ func (p *program) local() string {
 	return flags
 }
 
-// start starts a node that makes blocks only for transactions.
+// start starts a node that makes blocks only for transactions. One that makes none is not alone on purpose, so that the
+// commands show what they say about a node that is cut off.
 func (p *program) start(dataDir string, words ...string) *process {
 	p.t.Helper()
-	n := p.serve(p.local(), "--mine-empty=false --mine-alone --debug --data-dir", dataDir, strings.Join(words, " "))
+	flags := strings.Join(words, " ")
+	if !strings.Contains(flags, "--mine=false") {
+		flags += " --mine-alone"
+	}
+	n := p.serve(p.local(), "--mine-empty=false --debug --data-dir", dataDir, flags)
 	n.dataDir = dataDir
 	return n
 }
