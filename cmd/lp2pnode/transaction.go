@@ -40,7 +40,7 @@ what has become of it.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
-	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
+	addTimeoutFlag(cmd, &timeout)
 	cmd.PreRun = func(*cobra.Command, []string) {
 		if until == "" && !cmd.Flags().Changed("recovery") { // With --wait, the exit status is a judgement.
 			onlyReads(cmd)

@@ -65,7 +65,9 @@ func (p *Power) Seal(ctx context.Context, h chain.Header) (chain.Header, error) 
 func (p *Power) search(ctx context.Context, difficulty uint64) (found bool, err error) {
 	began := time.Now()
 	p.mu.Lock()
-	perSecond, luck, changed := p.perSecond, p.rng.ExpFloat64(), p.changed.Next()
+	perSecond := p.perSecond
+	luck := p.rng.ExpFloat64()
+	changed := p.changed.Next()
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()

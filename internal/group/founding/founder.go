@@ -135,7 +135,9 @@ func (f *Founder) Deliver(ctx context.Context) (late []string, err error) {
 func (f *Founder) await(ctx context.Context, done func(*State) bool) (*State, error) {
 	for {
 		f.mu.Lock()
-		s, failed, changed := *f.state, f.failed, f.changed.Next()
+		s := *f.state
+		failed := f.failed
+		changed := f.changed.Next()
 		f.mu.Unlock()
 		if failed != nil || done(&s) {
 			return &s, failed
