@@ -134,14 +134,14 @@ witness_tools() {
 	[ "$size" = long ] || tools+=" github.com/transparency-dev/witness/cmd/omniwitness@v0.0.0-20261210140624-beb422d5c80e"
 	for tool in $tools; do try env GOBIN="$logs/bin" go install "$tool"; done
 	try mv "$logs/bin/fsck" "$logs/bin/tessera-fsck" # the system has an fsck too
-	try go build -C deploy/system/testdata/stockproof -o "$logs/bin/stockproof" .
+	try go build -C test/system/testdata/stockproof -o "$logs/bin/stockproof" .
 	PATH=$PATH:$logs/bin
 }
 
 # download_last_release fetches the modules with which tests build the last release, whose libraries may be older than ours.
 download_last_release() {
 	local commit file
-	commit=$(tail -n 1 deploy/internal/releases/releases.txt)
+	commit=$(tail -n 1 test/releases/releases.txt)
 	mkdir "$logs/last-release"
 	for file in go.mod go.sum; do
 		git show "$commit:$file" >"$logs/last-release/$file" || return 0 # The tests report a shallow clone.

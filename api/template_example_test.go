@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // exampleMiner returns a function that runs examples/miner.py until it has mined one block, and returns all that it has printed.

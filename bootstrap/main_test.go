@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestMain runs the simulations on one processor, because a synctest bubble is faster on one than on two.

@@ -12,8 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/zeroconf/v2"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 const inNamespace = "LP2P_TEST_IN_NAMESPACE"

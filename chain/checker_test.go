@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestSecondImplementationAgreesWithFinalityVectors runs testdata/finality.py, which was written

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 var updatePairs = flag.Bool("update-pairs", false, "write testdata/pairs.json")

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 var miners = []string{"miner1", "miner2", "miner3"}

@@ -21,8 +21,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // user is the user id of the image. It is not in use on any machine.

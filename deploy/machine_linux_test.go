@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // machine is an emulated machine with a real kernel and systemd, which testdata/vm.sh runs.

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 const (

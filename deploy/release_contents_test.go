@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestSignedRelease checks the signature, the contents of the Debian package, and the images. The

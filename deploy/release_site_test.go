@@ -13,7 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestSiteIsSelfContained builds the documentation site, which fails on any warning of MkDocs, and reads it in Chromium.

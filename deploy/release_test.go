@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/releases"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // buildRelease builds a release in clone and returns the directory with its files.
@@ -48,7 +48,7 @@ func TestReleaseInstalls(t *testing.T) {
 // buildOlder builds the program of an earlier release from the history of this clone.
 func buildOlder(t *testing.T, release string) string {
 	older := filepath.Join(t.TempDir(), "lp2pnode")
-	build := exec.CommandContext(t.Context(), "compat/build.sh", release, older)
+	build := exec.CommandContext(t.Context(), "../test/compat/build.sh", release, older)
 	if log, err := build.CombinedOutput(); build.ProcessState.ExitCode() == 3 {
 		t.Skipf("%s", log)
 	} else if err != nil {

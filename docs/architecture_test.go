@@ -21,7 +21,7 @@ func codeSpans(page string) map[string]bool {
 }
 
 func TestArchitectureNamesExistingCode(t *testing.T) {
-	path := regexp.MustCompile(`^(api|bootstrap|chain|cmd|deploy|internal|miner|node|p2p)/[\w/.]+$`)
+	path := regexp.MustCompile(`^(api|bootstrap|chain|cmd|deploy|internal|miner|node|p2p|test)/[\w/.]+$`)
 	// A name is in mixed case or has a qualifier. Other words may be flags, codes or fields of JSON.
 	name := regexp.MustCompile(`^(?:\w+\.(\w+)|(\w+[a-z][A-Z]\w*))$`)
 	file := regexp.MustCompile(`\.(go|md)$`)

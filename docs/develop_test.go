@@ -8,7 +8,7 @@ import (
 )
 
 // TestCodeOnThePageIsFromTheExamples: the pages quote programs from examples/, which
-// TestExamplesWorkOnALedgerWithAToken in deploy/system runs. That test takes the other blocks from the page.
+// TestExamplesWorkOnALedgerWithAToken in test/system runs. That test takes the other blocks from the page.
 func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 	requireQuotes(t, "develop.md", map[string][]string{
 		"go": nil, "python": {"", ""}, "js": {"", ""},

@@ -51,7 +51,7 @@ jobs:
       - uses: actions/setup-node@v7
         with: {node-version: "24.22.2"}
       - run: go test ./...
-      - run: go test -count=1 -v -timeout 30m ./deploy/platforms
+      - run: go test -count=1 -v -timeout 30m ./test/platforms
         env: {LP2P_TEST: processes}
 
   # Only Node.js 20 and earlier ignore what follows a gzip file, which the package has to notice by itself.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // rewriting is a transport that changes the successful responses to some requests.

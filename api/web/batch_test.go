@@ -21,7 +21,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // batchVector has the further fields of a vector in batches.json, which protocol §13 describes.

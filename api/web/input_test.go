@@ -23,9 +23,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/input"
 	"github.com/lp2pnode/lp2pnode/internal/stricttext"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func toUTF16(order binary.AppendByteOrder, text string) (raw []byte) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/web"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func serve(t *testing.T) *httptest.Server {

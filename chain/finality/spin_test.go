@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // runSpin searches all states of testdata/decision.pml with these macros, and returns the verifier's report.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/lru"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func newModel(cfg Config, balances ...uint64) *model {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func readerOf(s sample) *record.BatchReader {

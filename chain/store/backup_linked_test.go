@@ -20,9 +20,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // withTables gives a store three tables and a block that is only in its log, and returns that block.

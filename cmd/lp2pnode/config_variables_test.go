@@ -43,7 +43,7 @@ func TestOtherVariablesStopNoNode(t *testing.T) {
 		LP2P_PORT LP2P_SERVICE_HOST LP2P_SERVICE_PORT_API LP2P_PORT_9471_TCP_ADDR LP2P_API_PORT LP2P_API_SERVICE_HOST LP2PNODE_API_PORT
 		LP2PNODE_SERVICE_HOST LP2PNODE_INVITATION LP2P LP2PNODE LP2PD_HOME MEMBER_ONLY
 		LP2P_TEST LP2P_TEST_SCREENS LP2P_SCREENS LP2P_LARGE LP2P_BENCH_SECONDS`)
-	for _, pattern := range []string{"docker-compose.yml", "Dockerfile", ".ci/run", "deploy/*.service", "deploy/*.sh", "deploy/bench/*.go", "examples/*.*"} {
+	for _, pattern := range []string{"docker-compose.yml", "Dockerfile", ".ci/run", "deploy/*.service", "deploy/*.sh", "test/bench/*.go", "examples/*.*"} {
 		paths, _ := filepath.Glob("../../" + pattern)
 		if len(paths) == 0 {
 			t.Errorf("no file matches %s", pattern)

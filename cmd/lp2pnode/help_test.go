@@ -13,8 +13,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/screen"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/docs"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestHelpOfAllShowsTheNetworkFirstAndCoinsApart(t *testing.T) {
@@ -202,7 +202,7 @@ func TestTextsPointOnlyToHelpTopics(t *testing.T) {
 	file, topic, comment := regexp.MustCompile(`[\s("]docs/[\w-]+\.md`), regexp.MustCompile(`lp2pnode help ([a-z][a-z-]*)`), regexp.MustCompile(`(?m)(^|\s)(//|/?\*+) .*`)
 	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
-		case err == nil && d.IsDir() && (d.Name() == "deploy" || d.Name() == ".git" || d.Name() == "tests"):
+		case err == nil && d.IsDir() && (d.Name() == "test" || d.Name() == ".git" || d.Name() == "tests"):
 			return fs.SkipDir
 		case err != nil || !strings.HasSuffix(path, ".js") && (!strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go")):
 			return err

@@ -18,9 +18,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.

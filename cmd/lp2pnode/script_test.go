@@ -17,8 +17,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/testenv"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestScripts runs the scripts in testdata/script with the real program. Only run.txtar starts

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 var advisedCommand = regexp.MustCompile(`lp2pnode ((?:record|send) [^,;\n]*)`)

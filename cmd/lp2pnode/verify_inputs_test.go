@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // vectorNamed returns a receipt of the first chain of the verdict vectors, and a genesis file.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestVerifyChoosesTheLedgerOfTheReceiptAmongItsNodes(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // sharedVectors is a chain in one of the files of vectors, with what a verifier without a node needs of each.

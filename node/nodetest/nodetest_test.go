@@ -3,8 +3,8 @@ package nodetest_test
 import (
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestNodesInOneProcessAgree(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestAllViewsAgreeOnEachCode provokes each cause of the table in a real node. The status, /readyz, /livez, the metrics,

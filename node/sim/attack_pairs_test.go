@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // betweenSlots is a stranger that signs a block a millisecond after the tip, and an orphan, five times a second. On a chain

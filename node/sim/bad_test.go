@@ -12,9 +12,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // A bad peer embeds the parts of a real node, so it becomes honest if the network begins to call a method that the

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestRecordPassesTheFloodOfAnotherKey has four validators, and a fifth node that makes no blocks. One

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func (n *Node) evidenceAgainst(liar chain.Address) []chain.Vote {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/waits"
 	"github.com/lp2pnode/lp2pnode/p2p"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // This file has the longer plans of a cartel, for the table in producerFaults.

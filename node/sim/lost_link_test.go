@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestLinkLostForFiveSecondsRaisesNoAlarm cuts off a validator that goes on taking records. The critical alerts

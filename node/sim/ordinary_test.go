@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // TestOrdinaryNetworks lets each shape of a network meet each disturbance, and compares what users notice with the

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // withOwnRule refuses transactions with the text "bad", and panics for the text "panic".

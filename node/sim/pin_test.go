@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // pinScene has two nodes on two branches from the genesis, of which the rival's has more work.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestExpelledNodeStatesItsRemovalAndDoesNotGuess(t *testing.T) {

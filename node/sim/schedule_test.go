@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // scheduleConfig returns a LAN of four validators that take turns to make a block.

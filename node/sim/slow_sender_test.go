@@ -14,9 +14,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/internal/waits"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // fillDownlink lets another program download at a node's machine until ctx ends.

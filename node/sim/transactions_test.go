@@ -11,9 +11,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // recordsInALine returns a network of three nodes in a line. Only the last one mines.

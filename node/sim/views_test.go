@@ -19,9 +19,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // viewer shows a simulated node to doctor and to a browser, which both need a real port. It lives outside the

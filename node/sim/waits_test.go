@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // waitCase is a consortium with the limits for its waits.

@@ -16,8 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestHeavierForkWinsAtAnyDepth(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // site is a directory with app.log and the files of its follower.

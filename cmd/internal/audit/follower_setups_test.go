@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/docs"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // The clocks of the programs begin at these times, at which their day is not that of UTC.

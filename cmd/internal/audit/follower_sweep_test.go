@@ -20,8 +20,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // keepAll is more rotated files than a history has.

@@ -8,7 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 )
 
-// These types are internal, but verify --json prints them. The scenario of deploy/compat has only clean
+// These types are internal, but verify --json prints them. The scenario of test/compat has only clean
 // verdicts, so it does not see the optional fields.
 func TestVerdictsKeepTheirReleasedJSONFields(t *testing.T) {
 	for kind, released := range map[reflect.Type]string{

@@ -12,9 +12,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // folder has the text of each file below the directory of the logs.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestOverwritingTheOldestLogsIsNoRetention(t *testing.T) {

@@ -21,10 +21,10 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/publisher"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 const origin = "north.example.org/union"

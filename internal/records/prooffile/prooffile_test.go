@@ -14,8 +14,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/input"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 var sample = Parts{Receipt: []byte(strings.Repeat(`{"name":"März"}`, 9)), TlogProof: []byte("c2sp.org/tlog-proof@v1\n")}

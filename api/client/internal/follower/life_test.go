@@ -20,8 +20,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 // keptLog is one file of a log, as the disk has it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/test/tier"
 )
 
 func TestReplacementsAreNoEntriesAndLeaveWithTheirNonces(t *testing.T) {
