@@ -44,6 +44,9 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "pin")); err == nil {
 		p.resumePin()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "payments")); err == nil {
+		p.resumePayments()
+	}
 	if _, err := os.Stat(filepath.Join(dir, "search")); err == nil {
 		p.resumeSearch()
 	}

@@ -56,6 +56,7 @@ func (p *program) useEverything(parts parts) {
 	parts["unended"] = (*program).useUnendedLine
 	parts["search"] = (*program).useSearch
 	parts["pin"] = (*program).usePin
+	parts["payments"] = (*program).usePayments
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
