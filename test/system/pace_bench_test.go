@@ -35,12 +35,12 @@ func measurePace(b *testing.B, c *consortium, moments []time.Duration, d time.Du
 	last.await("all peers", func() bool { return last.status().Peers == loadNodes-1 })
 	warmUp(b, s)
 
-	writtenBefore := writtenBytes(b, last)
+	writtenBefore := writtenBytes(b, last.PID())
 	r := recordAt(b, c, n, s, moments)
 	awaitSameTip(n.nodes[0].status().Height, n.nodes...)
 	all.addDelays("", loadResult{delays: r.waits})
 	all.add("pairs-per-s", float64(r.blocks)/2/d.Seconds())
-	all.add("written-GB-per-day", float64(writtenBytes(b, last)-writtenBefore)*float64(24*time.Hour)/float64(d)/1e9)
+	all.add("written-GB-per-day", float64(writtenBytes(b, last.PID())-writtenBefore)*float64(24*time.Hour)/float64(d)/1e9)
 	all.add("B-per-record", float64(compactedBytes(b, last)-storedBefore)/float64(len(moments)))
 }
 

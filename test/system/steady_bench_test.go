@@ -98,7 +98,7 @@ func measureSteadyCost(b *testing.B, c *consortium, moments []time.Duration, d t
 	last.await("all peers", func() bool { return last.status().Peers == loadNodes-1 })
 	time.Sleep(gossipWarmUp)
 
-	writtenBefore := writtenBytes(b, last)
+	writtenBefore := writtenBytes(b, last.PID())
 	usedBefore := processorTime(b, last)
 	end := time.After(d)
 	r := recordAt(b, c, n, s, moments)
@@ -106,7 +106,7 @@ func measureSteadyCost(b *testing.B, c *consortium, moments []time.Duration, d t
 	gbPerDay := float64(24*time.Hour) / float64(d) / 1e9 // for each byte of the run
 	r.addTo(all, "", d)
 	all.add("cpu-%", 100*float64(processorTime(b, last)-usedBefore)/float64(d))
-	all.add("written-GB-per-day", float64(writtenBytes(b, last)-writtenBefore)*gbPerDay)
+	all.add("written-GB-per-day", float64(writtenBytes(b, last.PID())-writtenBefore)*gbPerDay)
 	all.add("store-GB-per-day", float64(tableBytes(b, last)-tablesBefore)*gbPerDay)
 }
 
@@ -165,10 +165,24 @@ func (c *endpointConn) recordOnce(ctx context.Context) error {
 	return c.record()
 }
 
-// writtenBytes returns how much a running node has given the disk to write, without the journal of the file system.
-func writtenBytes(b *testing.B, p *process) (written int64) {
+// BenchmarkCompactions measures how much a store writes for each byte that it keeps, while it grows by lone records
+// that it does not sync. That includes its log, so the compactions alone write a little less.
+func BenchmarkCompactions(b *testing.B) {
+	for b.Loop() {
+		c, dir := consortiumOf(b, "lp2pnode", 0), b.TempDir()
+		before := writtenBytes(b, os.Getpid())
+		c.withHistory(b, dir, pastLoad{pairs: 250_000, records: 1, every: time.Second})
+		written := writtenBytes(b, os.Getpid()) - before
+		kept := float64(compactStore(b, dir))
+		b.ReportMetric(kept/1e6, "store-MB")
+		b.ReportMetric(float64(written)/kept, "written-of-stored")
+	}
+}
+
+// writtenBytes returns how much a process has given the disk to write, without the journal of the file system.
+func writtenBytes(b *testing.B, pid int) (written int64) {
 	b.Helper()
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
+	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
 		b.Skipf("this machine does not count the writes of a process: %v", err)
 	}
@@ -177,7 +191,7 @@ func writtenBytes(b *testing.B, p *process) (written int64) {
 		b.Fatalf("write_bytes in %q: %v", raw, err)
 	}
 	if written == 0 {
-		b.Skipf("%s is on no disk: set TMPDIR to a directory that is", p.Dir)
+		b.Skipf("%s is on no disk: set TMPDIR to a directory that is", os.TempDir())
 	}
 	return written
 }
