@@ -231,10 +231,11 @@ func recordSteadily(t *testing.T, rules *chain.Rules, apis []atomic.Pointer[clie
 	var senders sync.WaitGroup
 	var mu sync.Mutex
 	var accepted []string
+	most := tier.Size[uint64](5000, 50_000, 50_000) // A long test on a busy machine needs records for more than ten minutes.
 	for i := range apis {
 		senders.Go(func() {
 			seed := bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize)
-			for nonce, tick := uint64(0), time.Tick(50*time.Millisecond); ctx.Err() == nil && nonce < 5000; <-tick {
+			for nonce, tick := uint64(0), time.Tick(50*time.Millisecond); ctx.Err() == nil && nonce < most; <-tick {
 				tx := rules.Sign(chain.Transaction{Nonce: nonce, Data: fmt.Sprint("record ", i, " ", nonce)}, seed)
 				if _, err := apis[i].Load().Submit(ctx, tx); err == nil { // otherwise the node is off
 					nonce++
