@@ -24,21 +24,13 @@ type lossWatch struct {
 	restored *chain.Receipt // a receipt that is given up, and whose batches are back; guarded by turn
 }
 
-// IsGivenUp reports whether the chain has lost the block to which a receipt leads. It is false for a
-// nil receipt, and if the node cannot be asked or is not certain.
-func IsGivenUp(ctx context.Context, s Chain, held *chain.Receipt) (bool, error) {
-	if held == nil || s.Node == nil {
-		return false, nil
-	}
-	isGivenUp, err := s.Node.IsGivenUp(ctx, held.Tip.Cursor())
-	if isUncertain(err) {
-		return false, nil
-	}
-	return isGivenUp, err
+// IsSplit reports whether an error means that the nodes of a list do not agree for now.
+func IsSplit(err error) bool {
+	return client.MayPass(err) && client.CodeOf(err) == client.CodeDisagreement
 }
 
 func isUncertain(err error) bool {
-	return client.MayPass(err) && (client.CodeOf(err) == client.CodeBehind || client.CodeOf(err) == client.CodeDisagreement)
+	return IsSplit(err) || client.MayPass(err) && client.CodeOf(err) == client.CodeBehind
 }
 
 // restoreEarlier records the batches again whose receipts the chain has given up. Call it before the
@@ -122,12 +114,16 @@ func (b *Batcher) warnOfLoss(ctx context.Context) {
 	}
 }
 
-// hasLostReceipt is false while the node is away, because a log that has all its receipts needs no node. It also
-// returns the refusal of a node with an unnamed recovery, because that recovery may have given up the receipt.
+// hasLostReceipt is false while the node is away or not certain, because a log that has all its receipts needs no node.
+// It also returns the refusal of a node with an unnamed recovery, because that recovery may have given up the receipt.
 func (b *Batcher) hasLostReceipt(ctx context.Context) (isLost bool, refusal error) {
+	held := b.File.Snapshot().Receipt
+	if held == nil || b.sender.Node == nil {
+		return false, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
-	isLost, err := IsGivenUp(ctx, b.sender, b.File.Snapshot().Receipt)
+	isLost, err := b.sender.Node.IsGivenUp(ctx, held.Tip.Cursor())
 	if client.CodeOf(err) == client.CodeRecovery && !client.MayPass(err) {
 		return false, err
 	}

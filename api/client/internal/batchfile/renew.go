@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -25,7 +24,7 @@ func (f *File) RenewLog(ctx context.Context, s Chain) error {
 		return nil
 	}
 	renewed, err := s.Renew(ctx, held)
-	if client.CodeOf(err) == client.CodeDisagreement && client.MayPass(err) { // The log goes on, and restoreEarlier asks again.
+	if IsSplit(err) { // The log goes on, and restoreEarlier asks again.
 		return nil
 	}
 	if err != nil || renewed == held {

@@ -40,12 +40,14 @@ func (w *follower) renewSeries(ctx context.Context) error {
 	if w.sender.Node == nil {
 		return nil
 	}
-	logs, err := lostLogs(ctx, w.sender, w.receiptFile)
+	search := &lossSearch{sender: w.sender}
+	isLost := func(r *chain.Receipt) (bool, error) { return search.isLost(ctx, r) }
+	logs, err := lostLogs(w.receiptFile, w.sender.Address(), isLost)
 	if err != nil {
 		return err
 	}
 	file, latest := w.series.links, w.series.current().Log
-	links, err := lostLinks(file, latest, func(r *chain.Receipt) (bool, error) { return isLostHere(ctx, w.sender, r) })
+	links, err := lostLinks(file, latest, isLost)
 	if err != nil {
 		return err
 	}
@@ -70,17 +72,17 @@ func (w *follower) renewSeries(ctx context.Context) error {
 }
 
 // lostLogs returns the key's rotated logs whose last receipt is given up, the oldest first.
-func lostLogs(ctx context.Context, s batchfile.Chain, receiptFile string) (logs []endedLog, _ error) {
+func lostLogs(receiptFile string, key chain.Address, isLost func(*chain.Receipt) (bool, error)) (logs []endedLog, _ error) {
 	paths, err := receiptfile.Dated(receiptFile)
 	if err != nil {
 		return nil, err
 	}
 	for _, path := range slices.Backward(paths) {
 		held := lastReceiptOf(path)
-		if held == nil || held.Transaction.From != s.Address() {
+		if held == nil || held.Transaction.From != key {
 			continue
 		}
-		if lost, err := isLostHere(ctx, s, held); err != nil {
+		if lost, err := isLost(held); err != nil {
 			return nil, err
 		} else if !lost {
 			break
@@ -120,13 +122,27 @@ func lostLinks(file linksFile, latest loglink.Start, isLost func(*chain.Receipt)
 	return links, nil
 }
 
-// isLostHere is isGivenUp for a receipt that may be from another chain, which has lost nothing.
-func isLostHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (bool, error) {
-	if lost, err := batchfile.IsGivenUp(ctx, s, held); !lost {
+// lossSearch asks the node about the receipts of a series, from the latest one back to the first that is valid.
+type lossSearch struct {
+	sender   batchfile.Chain
+	hasFound bool // a receipt is lost
+}
+
+// isLost reports whether the chain has given up a receipt. A receipt of another chain is not lost.
+//
+// It fails while the node is not certain, because each later search ends at the receipts that get renewed now, and would
+// never reach this one. A split of the network may last long, so the log goes on during one if there is nothing to renew.
+func (s *lossSearch) isLost(ctx context.Context, held *chain.Receipt) (bool, error) {
+	isGivenUp, errAsking := s.sender.Node.IsGivenUp(ctx, held.Tip.Cursor())
+	if !isGivenUp && errAsking == nil || batchfile.IsSplit(errAsking) && !s.hasFound {
+		return false, nil
+	}
+	rules, err := s.sender.Rules(ctx)
+	if err != nil || rules.VerifyTransactions([]*chain.Transaction{chain.NewTransaction(held.Transaction)}) != nil {
 		return false, err
 	}
-	rules, err := s.Rules(ctx)
-	return err == nil && rules.VerifyTransactions([]*chain.Transaction{chain.NewTransaction(held.Transaction)}) == nil, err
+	s.hasFound = s.hasFound || isGivenUp
+	return isGivenUp, errAsking
 }
 
 // lastReceiptOf returns the receipt in the last line of a file, or nil if it cannot read one there.
