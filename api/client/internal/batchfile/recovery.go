@@ -29,8 +29,9 @@ func IsSplit(err error) bool {
 	return client.MayPass(err) && client.CodeOf(err) == client.CodeDisagreement
 }
 
-func isUncertain(err error) bool {
-	return IsSplit(err) || client.MayPass(err) && client.CodeOf(err) == client.CodeBehind
+// IsBehind reports whether an error means that the node cannot tell yet what its chain has.
+func IsBehind(err error) bool {
+	return client.MayPass(err) && client.CodeOf(err) == client.CodeBehind
 }
 
 // restoreEarlier records the batches again whose receipts the chain has given up. Call it before the
@@ -50,7 +51,7 @@ func (b *Batcher) restoreEarlier(ctx context.Context) error {
 	if isGivenUp {
 		return b.restore(ctx, held)
 	}
-	if !isUncertain(err) {
+	if !IsSplit(err) && !IsBehind(err) {
 		return err
 	}
 	isNew, errNoting := b.File.addDoubt(ctx, b.sender, held)

@@ -10,14 +10,16 @@ import (
 
 // LostLinks is lostLinks for the file at a path.
 func LostLinks(path string, key chain.Address, latest loglink.Start, isLost func(*chain.Receipt) (bool, error)) ([]loglink.Link, error) {
-	return lostLinks(linksFile{path, key}, latest, isLost)
+	return lossSearch{isLost: isLost}.lostLinks(linksFile{path, key}, latest)
 }
 
-// CountLostLogs returns how many rotated logs a renewal finds.
-func CountLostLogs(ctx context.Context, s batchfile.Sender, receiptFile string) (int, error) {
-	search := &lossSearch{sender: batchfile.NewChain(s)}
-	logs, err := lostLogs(receiptFile, s.Address(), func(r *chain.Receipt) (bool, error) { return search.isLost(ctx, r) })
-	return len(logs), err
+// RenewSeries renews a series as a follower does at its start, and returns the warnings.
+func RenewSeries(ctx context.Context, s batchfile.Sender, receiptFile string) (warnings []error, err error) {
+	w := &follower{sender: batchfile.NewChain(s), receiptFile: receiptFile}
+	if w.series, err = openSeries(ctx, w.sender, receiptFile, nil, w.warn); err == nil {
+		err = w.renewSeries(ctx)
+	}
+	return w.warnings, err
 }
 
 // OpenEnded opens and closes a dated receipt file whose last line is the receipt of a batch.

@@ -30,6 +30,8 @@ type seriesState struct {
 	Ended *ending         `json:"ended,omitzero"` // nil while Log goes on
 	Files json.RawMessage `json:"files,omitzero"` // the knownFiles
 	Late  []lateBatches   `json:"late,omitzero"`  // that the salts still have to cover
+	// Lacking is set if the last search for lost receipts has found some, or could not tell.
+	Lacking bool `json:"lacking,omitzero"`
 }
 
 // ending is what the next start will say about the log before.

@@ -1,0 +1,139 @@
+package follower_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/follower"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+// scriptedSeries is the sender and the node of a series with three rotated logs, or with three links.
+type scriptedSeries struct {
+	*logtest.Validator
+	node     *client.Client
+	path     string
+	receipts []*chain.Receipt
+	states   []string // what the node says about the block of each receipt
+	asked    string   // the numbers of the receipts about which the node was asked
+	renewed  string   // the numbers of those whose renewal was tried
+}
+
+func newScriptedSeries(t *testing.T, kind string) *scriptedSeries {
+	logtest.WithoutSyncs(t)
+	s := &scriptedSeries{Validator: logtest.NewValidator(), path: filepath.Join(t.TempDir(), "r.jsonl")}
+	for i := range 3 {
+		var r *chain.Receipt
+		if kind == "logs" {
+			r = must(archive.RecordLines(t.Context(), s.Validator, strings.NewReader("a\n"), loglink.DatedName(s.path, time.Unix(int64(i), 0)), archive.Options{})).Receipt
+		} else {
+			start := loglink.Start{First: chain.Hash{1}, Number: uint64(i + 2), Reason: loglink.Lost}
+			r = must(s.Validator.RecordOnce(t.Context(), start.String()))
+			logtest.AppendTo(s.path+loglink.Suffix, string(r.Canonical())+"\n")
+		}
+		s.receipts = append(s.receipts, r)
+	}
+	s.node = client.New("node.invalid")
+	s.node.HTTP.Transport = s
+	return s
+}
+
+func (s *scriptedSeries) Client() *client.Client { return s.node }
+
+func (s *scriptedSeries) RecordOnce(_ context.Context, data string) (*chain.Receipt, error) {
+	s.renewed += strconv.FormatUint(s.Issued[data].Transaction.Nonce, 10)
+	return s.Issued[data], nil
+}
+
+func (s *scriptedSeries) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	_, err := s.RecordOnce(ctx, held.Transaction.Data)
+	return held, err
+}
+
+func (s *scriptedSeries) RoundTrip(r *http.Request) (*http.Response, error) {
+	i := must(strconv.Atoi(r.FormValue("from")))/2 - 1
+	if !strings.HasSuffix(s.asked, strconv.Itoa(i)) {
+		s.asked += strconv.Itoa(i)
+	}
+	w, h, view := httptest.NewRecorder(), s.receipts[i].Tip, chainview.View{Height: 100, Settled: chain.Cursor{Height: 100}}
+	switch s.states[i] {
+	case "disputed", "failing":
+		code := map[string]client.Code{"disputed": client.CodeDisagreement, "failing": "internal"}[s.states[i]]
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprintf(w, `{"status":503,"code":%q,"detail":"no answer"}`, code)
+		return w.Result(), nil
+	case "unsettled":
+		view.Settled.Height = 1
+	}
+	if s.states[i] != "valid" {
+		h.Timestamp++
+		h.Hash = h.ComputeHash()
+	}
+	view.Write(w.Header().Set)
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(chainview.KnownBehindHeader, "no")
+	err := json.NewEncoder(w).Encode([]json.RawMessage{h.Canonical()})
+	return w.Result(), err
+}
+
+// start says what a follower does when it starts at a node with these answers.
+func (s *scriptedSeries) start(t *testing.T, states string) string {
+	s.states, s.asked, s.renewed = strings.Fields(states), "", ""
+	warnings, err := follower.RenewSeries(client.KeepTrying(t.Context(), 0, nil), s, s.path)
+	did := "asks " + s.asked
+	if s.renewed != "" {
+		did += ", renews " + s.renewed
+	}
+	if len(warnings) > 0 {
+		did += ", warns"
+	}
+	if err != nil {
+		did += ", fails"
+	}
+	return did
+}
+
+func TestLaterReceiptsHideNoLostOne(t *testing.T) {
+	for _, kind := range []string{"logs", "links"} {
+		t.Run(kind, func(t *testing.T) {
+			s := newScriptedSeries(t, kind)
+			for _, step := range [][2]string{
+				{"lost lost valid", "asks 2"},
+				{"valid failing lost", "asks 21, fails"},
+				{"valid unsettled lost", "asks 210, renews 12"},
+				{"lost valid valid", "asks 210, renews 0"},
+				{"valid valid valid", "asks 210"},
+				{"valid valid valid", "asks 2"},
+				{"disputed disputed disputed", "asks 2, warns"},
+				{"disputed disputed valid", "asks 21, warns"},
+				{"lost lost valid", "asks 210, renews 01"},
+			} {
+				if did := s.start(t, step[0]); did != step[1] {
+					t.Fatalf("with the answers %q, want %q, got %q", step[0], step[1], did)
+				}
+			}
+		})
+	}
+}
+
+func TestReceiptsOfAnotherChainAreNotLost(t *testing.T) {
+	s := newScriptedSeries(t, "logs")
+	s.Notary = logtest.NewNotary("another", 1)
+	for _, state := range []string{"lost", "unsettled", "disputed"} {
+		want(t, s.start(t, "lost lost "+state), "asks 2")
+	}
+}
