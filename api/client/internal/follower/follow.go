@@ -46,6 +46,8 @@ type follower struct {
 	late    *lateLines        // or nil
 	lateAt  time.Time         // when late lines were last begun
 
+	lackWarning sync.Once
+
 	mu       sync.Mutex
 	warnings []error // wait for the caller's goroutine; guarded by mu
 }

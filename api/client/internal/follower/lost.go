@@ -2,7 +2,6 @@ package follower
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -48,7 +47,7 @@ func (w *follower) findLost(ctx context.Context) ([]endedLog, []loglink.Link, er
 		return nil, nil, err
 	}
 	if split != nil {
-		w.warn(fmt.Errorf("the node lacks earlier receipts of the series of %s, and each start and rotation checks again whether they are lost: %w", w.receiptFile, split))
+		w.warnOfLack(split)
 	}
 	if isLacking := split != nil || len(logs)+len(links) > 0; isLacking != state.Lacking {
 		err = w.series.update(func(state *seriesState) { state.Lacking = isLacking })

@@ -54,8 +54,15 @@ func newScriptedSeries(t *testing.T, kind string) *scriptedSeries {
 func (s *scriptedSeries) Client() *client.Client { return s.node }
 
 func (s *scriptedSeries) RecordOnce(_ context.Context, data string) (*chain.Receipt, error) {
-	s.renewed += strconv.FormatUint(s.Issued[data].Transaction.Nonce, 10)
-	return s.Issued[data], nil
+	r := s.Issued[data]
+	s.renewed += fmt.Sprint(r.Transaction.Nonce)
+	switch s.states[r.Transaction.Nonce] {
+	case "behind":
+		return nil, &client.Problem{Status: http.StatusServiceUnavailable, Code: string(client.CodeBehind)}
+	case "refused":
+		return nil, client.ErrRevoked
+	}
+	return r, nil
 }
 
 func (s *scriptedSeries) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
@@ -115,6 +122,8 @@ func TestLaterReceiptsHideNoLostOne(t *testing.T) {
 				{"lost lost valid", "asks 2"},
 				{"valid failing lost", "asks 21, fails"},
 				{"valid unsettled lost", "asks 210, renews 12"},
+				{"behind lost valid", "asks 210, renews 0, warns"},
+				{"refused lost valid", "asks 210, renews 0, fails"},
 				{"lost valid valid", "asks 210, renews 0"},
 				{"valid valid valid", "asks 210"},
 				{"valid valid valid", "asks 2"},

@@ -33,15 +33,31 @@ func (log endedLog) open(ctx context.Context, key chain.Address) (*batchfile.Fil
 }
 
 // renewSeries gives new receipts to the rotated logs, starts and ends whose blocks the chain has given
-// up. It records them in their old order.
+// up. If the node stays behind, as one without peers does, the log goes on, and a later call tries again.
 func (w *follower) renewSeries(ctx context.Context) error {
 	if w.sender.Node == nil {
 		return nil
 	}
 	logs, links, err := w.findLost(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		err = w.renewInOrder(ctx, logs, links)
 	}
+	if batchfile.IsBehind(err) {
+		w.warnOfLack(err)
+		return nil
+	}
+	return err
+}
+
+// warnOfLack tells the user once why some receipts have to wait for a later renewal.
+func (w *follower) warnOfLack(why error) {
+	w.lackWarning.Do(func() {
+		w.warn(fmt.Errorf("the node lacks earlier receipts of the series of %s, so each start and rotation checks whether they are lost: %w", w.receiptFile, why))
+	})
+}
+
+// renewInOrder records logs and links in their old order.
+func (w *follower) renewInOrder(ctx context.Context, logs []endedLog, links []loglink.Link) (err error) {
 	for i, link := range links {
 		before := 1 + slices.IndexFunc(logs, func(log endedLog) bool {
 			return link.End != nil && link.End.Last == log.last || link.Start != nil && link.Start.Previous == log.last
