@@ -19,6 +19,9 @@ func RenewSeries(ctx context.Context, s batchfile.Sender, receiptFile string) (w
 	if w.series, err = openSeries(ctx, w.sender, receiptFile, nil, w.warn); err == nil {
 		err = w.renewSeries(ctx)
 	}
+	if err == nil {
+		err = w.finishRenewal(ctx)
+	}
 	return w.warnings, err
 }
 

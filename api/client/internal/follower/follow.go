@@ -46,6 +46,7 @@ type follower struct {
 	late    *lateLines        // or nil
 	lateAt  time.Time         // when late lines were last begun
 
+	unsure      error // why the last search for lost receipts could not finish, or nil
 	lackWarning sync.Once
 
 	mu       sync.Mutex
@@ -271,7 +272,10 @@ func (w *follower) copyLog(ctx context.Context, b *batchfile.Batcher, t *tail, l
 		if err := w.series.announce(ctx, b.File, numbering); err != nil {
 			return err
 		}
-		return b.File.RenewLog(ctx, w.sender)
+		if err := b.File.RenewLog(ctx, w.sender); err != nil {
+			return err
+		}
+		return w.finishRenewal(ctx)
 	}
 	w.result, err = b.Take(ctx, func() (err error) {
 		defer running.Done()

@@ -14,29 +14,36 @@ import (
 )
 
 // A chain loses its latest blocks, so a search for lost receipts goes backwards, and usually ends at the first valid one.
-// But a receipt that could not be renewed would then lie behind later ones for good. So after a search that has found
-// something, each further one goes through the whole series, until one finds nothing.
+// But a receipt that could not be renewed would then lie behind later ones for good. So the state notes how far back a
+// search has found receipts that the node lacks, and the next search goes at least that far.
 
 // lossSearch is one search for lost receipts.
 type lossSearch struct {
-	isLost  func(*chain.Receipt) (bool, error)
-	isWhole bool // it goes on after a valid receipt
+	isLost func(*chain.Receipt) (bool, error)
+	since  uint64 // seriesState.LackingSince
 }
 
-// findLost returns the rotated logs and the links whose receipts the node lacks, the oldest first. While the nodes
-// disagree, it leaves those receipts to a later search, because the log has to go on during a split of the network.
+// endsAt reports whether the search may end at a valid receipt.
+func (s lossSearch) endsAt(r *chain.Receipt) bool { return s.since == 0 || r.Tip.Timestamp <= s.since }
+
+// findLost returns the rotated logs and the links whose receipts are lost, the oldest first. If the node is behind, or
+// the nodes disagree, it sets w.unsure and leaves the remaining receipts to a later search, because the log has to go on.
 func (w *follower) findLost(ctx context.Context) ([]endedLog, []loglink.Link, error) {
-	var split error
+	var lacking []uint64 // the times of the receipts that the next search has to reach
 	state := w.series.current()
-	search := lossSearch{isWhole: state.Lacking, isLost: func(r *chain.Receipt) (bool, error) {
-		if split != nil { // Each question may have to wait for a node that is away.
+	w.unsure = nil
+	search := lossSearch{since: state.LackingSince, isLost: func(r *chain.Receipt) (bool, error) {
+		if w.unsure != nil { // Each question may have to wait for a node that is away.
 			return false, nil
 		}
-		lacks, err := isLackedHere(ctx, w.sender, r)
-		if batchfile.IsSplit(err) {
-			split, err = err, nil
+		isLost, err := isLostHere(ctx, w.sender, r)
+		if batchfile.IsBehind(err) || batchfile.IsSplit(err) {
+			w.unsure, err = err, nil
 		}
-		return lacks, err
+		if isLost || w.unsure != nil {
+			lacking = append(lacking, r.Tip.Timestamp)
+		}
+		return isLost, err
 	}}
 	logs, err := search.lostLogs(w.receiptFile, w.sender.Address())
 	if err != nil {
@@ -46,11 +53,15 @@ func (w *follower) findLost(ctx context.Context) ([]endedLog, []loglink.Link, er
 	if err != nil {
 		return nil, nil, err
 	}
-	if split != nil {
-		w.warnOfLack(split)
+	if w.unsure != nil && state.LackingSince > 0 {
+		lacking = append(lacking, state.LackingSince)
 	}
-	if isLacking := split != nil || len(logs)+len(links) > 0; isLacking != state.Lacking {
-		err = w.series.update(func(state *seriesState) { state.Lacking = isLacking })
+	var since uint64
+	if len(lacking) > 0 {
+		since = slices.Min(lacking)
+	}
+	if since != state.LackingSince {
+		err = w.series.update(func(state *seriesState) { state.LackingSince = since })
 	}
 	return logs, links, err
 }
@@ -70,7 +81,7 @@ func (s lossSearch) lostLogs(receiptFile string, key chain.Address) (logs []ende
 			return nil, err
 		} else if lost {
 			logs = append(logs, endedLog{path, loglink.HashOf(held.Transaction.Data)})
-		} else if !s.isWhole {
+		} else if s.endsAt(held) {
 			break
 		}
 	}
@@ -82,7 +93,7 @@ func (s lossSearch) lostLogs(receiptFile string, key chain.Address) (logs []ende
 // line spares it the rest of the file only if that is the latest start, because an interrupted renewal
 // leaves an older link there.
 func (s lossSearch) lostLinks(file linksFile, latest loglink.Start) (lost []loglink.Link, _ error) {
-	if last := lastReceiptOf(file.path); !s.isWhole && last != nil && last.Transaction.Data == latest.String() {
+	if last := lastReceiptOf(file.path); last != nil && s.endsAt(last) && last.Transaction.Data == latest.String() {
 		if isLost, err := s.isLost(last); !isLost {
 			return nil, err
 		}
@@ -105,7 +116,7 @@ func (s lossSearch) lostLinks(file linksFile, latest loglink.Start) (lost []logl
 			return nil, err
 		} else if isLost {
 			lost = append(lost, l)
-		} else if !s.isWhole {
+		} else if s.endsAt(l.Receipt) {
 			break
 		}
 	}
@@ -113,9 +124,10 @@ func (s lossSearch) lostLinks(file linksFile, latest loglink.Start) (lost []logl
 	return lost, nil
 }
 
-// isLackedHere reports whether the node lacks the block of a receipt of its own chain. That includes a block about which it
-// is not certain yet, because a renewal records nothing twice, and a chain without other writers would never settle it.
-func isLackedHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (bool, error) {
+// isLostHere reports whether the chain has given up a receipt. One of another chain is not lost. It is enough that the node
+// has an unsettled block in its place, because a renewal records nothing twice, and a chain without other writers would
+// never settle that block.
+func isLostHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (bool, error) {
 	isGivenUp, errAsking := s.Node.IsGivenUp(ctx, held.Tip.Cursor())
 	if !isGivenUp && errAsking == nil {
 		return false, nil
@@ -125,7 +137,9 @@ func isLackedHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (
 		return false, err
 	}
 	if batchfile.IsBehind(errAsking) {
-		return true, nil
+		if headers, _ := s.Node.Headers(ctx, held.Tip.Height, 1); len(headers) == 1 { // Otherwise the first answer stands.
+			return headers[0].Hash != held.Tip.Hash, nil
+		}
 	}
 	return isGivenUp, errAsking
 }

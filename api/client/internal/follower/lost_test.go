@@ -27,7 +27,7 @@ type scriptedSeries struct {
 	node     *client.Client
 	path     string
 	receipts []*chain.Receipt
-	states   []string // what the node says about the block of each receipt
+	states   []string // what the node says about the block of each receipt; a>b is first a and then b
 	asked    string   // the numbers of the receipts about which the node was asked
 	renewed  string   // the numbers of those whose renewal was tried
 }
@@ -75,25 +75,32 @@ func (s *scriptedSeries) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !strings.HasSuffix(s.asked, strconv.Itoa(i)) {
 		s.asked += strconv.Itoa(i)
 	}
+	state, later, changes := strings.Cut(s.states[i], ">")
+	if changes {
+		s.states[i] = later
+	}
 	w, h, view := httptest.NewRecorder(), s.receipts[i].Tip, chainview.View{Height: 100, Settled: chain.Cursor{Height: 100}}
-	switch s.states[i] {
+	if state != "valid" {
+		h.Timestamp++
+		h.Hash = h.ComputeHash()
+	}
+	headers, behind := []json.RawMessage{h.Canonical()}, ""
+	switch state {
 	case "disputed", "failing":
-		code := map[string]client.Code{"disputed": client.CodeDisagreement, "failing": "internal"}[s.states[i]]
+		code := map[string]client.Code{"disputed": client.CodeDisagreement, "failing": "internal"}[state]
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprintf(w, `{"status":503,"code":%q,"detail":"no answer"}`, code)
 		return w.Result(), nil
+	case "lagging":
+		headers, behind = headers[:0], "catching_up"
 	case "unsettled":
 		view.Settled.Height = 1
 	}
-	if s.states[i] != "valid" {
-		h.Timestamp++
-		h.Hash = h.ComputeHash()
-	}
 	view.Write(w.Header().Set)
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set(chainview.KnownBehindHeader, "no")
-	err := json.NewEncoder(w).Encode([]json.RawMessage{h.Canonical()})
+	w.Header().Set(client.BehindCodeHeader, behind)
+	err := json.NewEncoder(w).Encode(headers)
 	return w.Result(), err
 }
 
@@ -122,13 +129,17 @@ func TestLaterReceiptsHideNoLostOne(t *testing.T) {
 				{"lost lost valid", "asks 2"},
 				{"valid failing lost", "asks 21, fails"},
 				{"valid unsettled lost", "asks 210, renews 12"},
-				{"behind lost valid", "asks 210, renews 0, warns"},
-				{"refused lost valid", "asks 210, renews 0, fails"},
+				{"lost valid valid", "asks 21"},
+				{"valid lost valid", "asks 2"},
+				{"behind lost lost", "asks 210, renews 0, warns"},
+				{"refused valid valid", "asks 210, renews 0, fails"},
+				{"lost valid disputed", "asks 2, warns"},
 				{"lost valid valid", "asks 210, renews 0"},
 				{"valid valid valid", "asks 210"},
-				{"valid valid valid", "asks 2"},
-				{"disputed disputed disputed", "asks 2, warns"},
-				{"disputed disputed valid", "asks 21, warns"},
+				{"valid valid lagging>lagging>valid", "asks 2"},
+				{"valid lost lagging>lagging>lost", "asks 210, renews 12"},
+				{"valid valid valid", "asks 21"},
+				{"lost lagging lost", "asks 2121, renews 22, warns"},
 				{"lost lost valid", "asks 210, renews 01"},
 			} {
 				if did := s.start(t, step[0]); did != step[1] {

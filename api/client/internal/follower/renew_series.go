@@ -49,6 +49,19 @@ func (w *follower) renewSeries(ctx context.Context) error {
 	return err
 }
 
+// finishRenewal repeats a renewal whose search could not finish. Call it when the present log is ready, because that has
+// waited for a node which was only catching up.
+func (w *follower) finishRenewal(ctx context.Context) error {
+	if w.unsure == nil {
+		return nil
+	}
+	err := w.renewSeries(ctx)
+	if w.unsure != nil {
+		w.warnOfLack(w.unsure)
+	}
+	return err
+}
+
 // warnOfLack tells the user once why some receipts have to wait for a later renewal.
 func (w *follower) warnOfLack(why error) {
 	w.lackWarning.Do(func() {

@@ -30,8 +30,8 @@ type seriesState struct {
 	Ended *ending         `json:"ended,omitzero"` // nil while Log goes on
 	Files json.RawMessage `json:"files,omitzero"` // the knownFiles
 	Late  []lateBatches   `json:"late,omitzero"`  // that the salts still have to cover
-	// Lacking is set if the last search for lost receipts has found some, or could not tell.
-	Lacking bool `json:"lacking,omitzero"`
+	// LackingSince is the time of the oldest receipt that the node lacked in the last search, in Unix milliseconds, or 0.
+	LackingSince uint64 `json:"lacking_since,omitzero"`
 }
 
 // ending is what the next start will say about the log before.
