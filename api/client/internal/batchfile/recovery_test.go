@@ -37,6 +37,8 @@ func TestLogNotesItsBatchesAndGoesOnWhileTheNodeIsUncertain(t *testing.T) {
 	for code, goesOn := range map[client.Code]bool{client.CodeBehind: true, client.CodeDisagreement: true, "internal": false} {
 		synctest.Test(t, func(t *testing.T) {
 			s, path := batchfile.NewChain(logtest.NewValidator()), filepath.Join(t.TempDir(), "r.jsonl")
+			s.Node = client.New("node.invalid")
+			s.Node.HTTP.Transport = unsureNode(code)
 			recordLine := func() error {
 				_, err := batchfile.RecordStream(t.Context(), s, strings.NewReader("a\n"), path, batchfile.Options{}.WithDefaults())
 				return err
@@ -44,8 +46,6 @@ func TestLogNotesItsBatchesAndGoesOnWhileTheNodeIsUncertain(t *testing.T) {
 			if err := recordLine(); err != nil {
 				t.Fatal(err)
 			}
-			s.Node = client.New("node.invalid")
-			s.Node.HTTP.Transport = unsureNode(code)
 			err := recordLine()
 			if _, errDoubts := os.Stat(receiptfile.DoubtsFile(path)); (err == nil) != goesOn || (errDoubts == nil) != goesOn {
 				t.Errorf("after the answer %s, want success and a note to be %v, got %v and %v", code, goesOn, err, errDoubts)
