@@ -32,24 +32,26 @@ func (w *follower) findLost(ctx context.Context) ([]endedLog, []loglink.Link, er
 	var lacking []uint64 // the times of the receipts that the next search has to reach
 	state := w.series.current()
 	w.unsure = nil
-	search := lossSearch{since: state.LackingSince, isLost: func(r *chain.Receipt) (bool, error) {
-		if w.unsure != nil { // Each question may have to wait for a node that is away.
-			return false, nil
-		}
-		isLost, err := isLostHere(ctx, w.sender, r)
-		if batchfile.IsBehind(err) || batchfile.IsSplit(err) {
-			w.unsure, err = err, nil
-		}
-		if isLost || w.unsure != nil {
-			lacking = append(lacking, r.Tip.Timestamp)
-		}
-		return isLost, err
-	}}
-	logs, err := search.lostLogs(w.receiptFile, w.sender.Address())
+	search := func(ask func(context.Context, batchfile.Chain, *chain.Receipt) (bool, error)) lossSearch {
+		return lossSearch{since: state.LackingSince, isLost: func(r *chain.Receipt) (bool, error) {
+			if w.unsure != nil { // Each question may have to wait for a node that is away.
+				return false, nil
+			}
+			isLost, err := ask(ctx, w.sender, r)
+			if batchfile.IsBehind(err) || batchfile.IsSplit(err) {
+				w.unsure, err = err, nil
+			}
+			if isLost || w.unsure != nil {
+				lacking = append(lacking, r.Tip.Timestamp)
+			}
+			return isLost, err
+		}}
+	}
+	logs, err := search(isLogLostHere).lostLogs(w.receiptFile, w.sender.Address())
 	if err != nil {
 		return nil, nil, err
 	}
-	links, err := search.lostLinks(w.series.links, state.Log)
+	links, err := search(isLostHere).lostLinks(w.series.links, state.Log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -142,6 +144,16 @@ func isLostHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (bo
 		}
 	}
 	return isGivenUp, errAsking
+}
+
+// isLogLostHere is isLostHere for the last receipt of a log. Its renewal waits until the node can say whether it has the batch,
+// so a node that cannot say so now gives an error, and delays no rotation.
+func isLogLostHere(ctx context.Context, s batchfile.Chain, held *chain.Receipt) (bool, error) {
+	if isLost, err := isLostHere(ctx, s, held); !isLost {
+		return false, err
+	}
+	_, err := s.Node.IsLost(ctx, chain.NewTransaction(held.Transaction).ID())
+	return err == nil, err
 }
 
 // lastReceiptOf returns the receipt in the last line of a file, or nil if it cannot read one there.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -71,6 +72,9 @@ func (s *scriptedSeries) RenewReceipt(ctx context.Context, held *chain.Receipt) 
 }
 
 func (s *scriptedSeries) RoundTrip(r *http.Request) (*http.Response, error) {
+	if id, ok := strings.CutPrefix(r.URL.Path, "/v1/transactions/"); ok {
+		return s.unknownTransaction(id)
+	}
 	i := must(strconv.Atoi(r.FormValue("from")))/2 - 1
 	if !strings.HasSuffix(s.asked, strconv.Itoa(i)) {
 		s.asked += strconv.Itoa(i)
@@ -101,6 +105,19 @@ func (s *scriptedSeries) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set(client.BehindCodeHeader, behind)
 	err := json.NewEncoder(w).Encode(headers)
+	return w.Result(), err
+}
+
+// unknownTransaction answers that the node lacks a transaction. In the state "alone", it cannot be sure of that.
+func (s *scriptedSeries) unknownTransaction(id string) (*http.Response, error) {
+	i := slices.IndexFunc(s.receipts, func(r *chain.Receipt) bool { return chain.NewTransaction(r.Transaction).ID().String() == id })
+	w, status := httptest.NewRecorder(), map[string]string{"id": id, "state": "unknown"}
+	if s.states[i] == "alone" {
+		status["behind"], status["behind_code"] = "it has no peers", "no_peers"
+	}
+	chainview.View{Height: 100}.Write(w.Header().Set)
+	w.Header().Set("Content-Type", "application/json")
+	err := json.NewEncoder(w).Encode(status)
 	return w.Result(), err
 }
 
@@ -148,6 +165,14 @@ func TestLaterReceiptsHideNoLostOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The renewal of a log would wait for such a node at each rotation. That of a link needs no answer from it.
+func TestNodeWithoutPeersDelaysNoRotation(t *testing.T) {
+	logs := newScriptedSeries(t, "logs")
+	want(t, logs.start(t, "valid alone alone"), "asks 2, warns")
+	want(t, logs.start(t, "valid lost lost"), "asks 210, renews 12")
+	want(t, newScriptedSeries(t, "links").start(t, "valid alone alone"), "asks 210, renews 12")
 }
 
 func TestReceiptsOfAnotherChainAreNotLost(t *testing.T) {
