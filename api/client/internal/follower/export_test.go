@@ -13,13 +13,15 @@ func LostLinks(path string, key chain.Address, latest loglink.Start, isLost func
 	return lossSearch{isLost: isLost}.lostLinks(linksFile{path, key}, latest)
 }
 
-// RenewSeries renews a series as a follower does at its start, and returns the warnings.
-func RenewSeries(ctx context.Context, s batchfile.Sender, receiptFile string) (warnings []error, err error) {
+// RenewSeries renews a series as a follower does at its start, and returns the warnings. It waits for the node only if waits is set.
+func RenewSeries(ctx context.Context, s batchfile.Sender, receiptFile string, waits bool, present *chain.Receipt) (warnings []error, err error) {
 	w := &follower{sender: batchfile.NewChain(s), receiptFile: receiptFile}
-	if w.series, err = openSeries(ctx, w.sender, receiptFile, nil, w.warn); err == nil {
-		err = w.renewSeries(ctx)
+	if w.series, err = openSeries(ctx, w.sender, receiptFile, nil, w.warn); err != nil {
+		return nil, err
 	}
-	if err == nil {
+	if waits {
+		err = w.renewSeries(ctx, present)
+	} else if err = w.renewLost(ctx); err == nil {
 		err = w.finishRenewal(ctx)
 	}
 	return w.warnings, err

@@ -266,7 +266,8 @@ func (w *follower) copyLog(ctx context.Context, b *batchfile.Batcher, t *tail, l
 	var running sync.WaitGroup
 	running.Add(1)
 	recorded, numbering := w.result.Items, w.catalog.unusualNumbering()
-	b.Tick, b.RenewSeries = w.tell, w.renewSeries
+	present := b.File.Snapshot().Receipt // until Prepare has renewed it
+	b.Tick, b.RenewSeries = w.tell, func(ctx context.Context) error { return w.renewSeries(ctx, present) }
 	b.Prepare = func(ctx context.Context) error {
 		w.warnOfUsedName(ctx)
 		if err := w.series.announce(ctx, b.File, numbering); err != nil {
@@ -275,6 +276,7 @@ func (w *follower) copyLog(ctx context.Context, b *batchfile.Batcher, t *tail, l
 		if err := b.File.RenewLog(ctx, w.sender); err != nil {
 			return err
 		}
+		present = nil
 		return w.finishRenewal(ctx)
 	}
 	w.result, err = b.Take(ctx, func() (err error) {

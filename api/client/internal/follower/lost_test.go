@@ -31,6 +31,9 @@ type scriptedSeries struct {
 	states   []string // what the node says about the block of each receipt; a>b is first a and then b
 	asked    string   // the numbers of the receipts about which the node was asked
 	renewed  string   // the numbers of those whose renewal was tried
+
+	later   []string       // the states after a wait for the node, or nil if the test leaves that wait out
+	present *chain.Receipt // of the present log
 }
 
 func newScriptedSeries(t *testing.T, kind string) *scriptedSeries {
@@ -67,6 +70,13 @@ func (s *scriptedSeries) RecordOnce(_ context.Context, data string) (*chain.Rece
 }
 
 func (s *scriptedSeries) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	if s.later != nil {
+		s.states, s.later, s.asked = s.later, nil, s.asked+" waits "
+		if state := s.states[held.Transaction.Nonce]; state == "lagging" || state == "alone" {
+			return nil, &client.Problem{Status: http.StatusServiceUnavailable, Code: string(client.CodeBehind)}
+		}
+		return nil, nil
+	}
 	_, err := s.RecordOnce(ctx, held.Transaction.Data)
 	return held, err
 }
@@ -124,7 +134,7 @@ func (s *scriptedSeries) unknownTransaction(id string) (*http.Response, error) {
 // start says what a follower does when it starts at a node with these answers.
 func (s *scriptedSeries) start(t *testing.T, states string) string {
 	s.states, s.asked, s.renewed = strings.Fields(states), "", ""
-	warnings, err := follower.RenewSeries(client.KeepTrying(t.Context(), 0, nil), s, s.path)
+	warnings, err := follower.RenewSeries(client.KeepTrying(t.Context(), 0, nil), s, s.path, s.later != nil, s.present)
 	did := "asks " + s.asked
 	if s.renewed != "" {
 		did += ", renews " + s.renewed
@@ -173,6 +183,35 @@ func TestNodeWithoutPeersDelaysNoRotation(t *testing.T) {
 	want(t, logs.start(t, "valid alone alone"), "asks 2, warns")
 	want(t, logs.start(t, "valid lost lost"), "asks 210, renews 12")
 	want(t, newScriptedSeries(t, "links").start(t, "valid alone alone"), "asks 210, renews 12")
+}
+
+// Whatever is not renewed here would follow the start of the present log, which verifiers refuse.
+func TestSeriesKeepsItsOrderWhileTheNodeIsBehind(t *testing.T) {
+	for _, kind := range []string{"logs", "links"} {
+		for _, c := range []struct {
+			first, later string
+			isPresent    bool // the last receipt is that of the present log
+			did          string
+		}{
+			{"valid valid valid", "valid valid valid", false, "asks 2"},
+			{"valid valid disputed", "valid valid disputed", false, "asks 2"},
+			{"valid valid failing", "valid valid valid", false, "asks 2, fails"},
+			{"valid alone alone", "valid lost lost", false, "asks 2 waits 210, renews 12"},
+			{"valid alone alone", "valid alone alone", false, "asks 2 waits , fails"},
+			{"valid lagging lagging", "valid lost lost", false, "asks 2 waits 210, renews 12"},
+			{"valid lagging lagging", "valid valid valid", false, "asks 2 waits 2"},
+			{"valid lagging lagging", "valid lagging lagging", false, "asks 2 waits 2"},
+			{"valid lagging lagging", "valid lagging lagging", true, "asks 2 waits , fails"},
+		} {
+			s := newScriptedSeries(t, kind)
+			if s.later = strings.Fields(c.later); c.isPresent {
+				s.present = s.receipts[2]
+			}
+			if did := s.start(t, c.first); did != c.did {
+				t.Errorf("%s, %+v: got %q", kind, c, did)
+			}
+		}
+	}
 }
 
 func TestReceiptsOfAnotherChainAreNotLost(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
 // endedLog is the dated receipt file of a log that has been rotated.
@@ -32,12 +33,48 @@ func (log endedLog) open(ctx context.Context, key chain.Address) (*batchfile.Fil
 	return f, nil
 }
 
-// renewSeries gives new receipts to the rotated logs, starts and ends whose blocks the chain has given
-// up. If the node stays behind, as one without peers does, the log goes on, and a later call tries again.
-func (w *follower) renewSeries(ctx context.Context) error {
+// renewSeries gives new receipts to the rotated logs, starts and ends whose blocks the chain has given up.
+// present is the receipt of the present log if RenewLog is about to wait for it, and otherwise nil.
+func (w *follower) renewSeries(ctx context.Context, present *chain.Receipt) error {
 	if w.sender.Node == nil {
 		return nil
 	}
+	if err := w.awaitNode(ctx, present); err != nil {
+		return err
+	}
+	return w.renewLost(ctx)
+}
+
+// awaitNode waits for a node that is behind and lacks the latest receipt of the series, because verifiers need the logs in their
+// order. It fails if the node stays behind, so that the caller tries again. But a new log may go on at a node that only lags.
+func (w *follower) awaitNode(ctx context.Context, present *chain.Receipt) error {
+	held := present
+	if held == nil {
+		dated, err := receiptfile.Dated(w.receiptFile)
+		if err != nil {
+			return err
+		}
+		latest := w.series.links.path
+		if len(dated) > 0 {
+			latest = dated[len(dated)-1]
+		}
+		held = lastReceiptOf(latest)
+	}
+	if held == nil || w.sender.Renew == nil {
+		return nil
+	}
+	isLost, err := isLostHere(ctx, w.sender, held)
+	if isLost || batchfile.IsBehind(err) {
+		_, err = w.sender.Renew(ctx, held)
+	}
+	if batchfile.IsSplit(err) || batchfile.IsBehind(err) && !isLost && present == nil {
+		return nil
+	}
+	return err
+}
+
+// renewLost renews what the node is known to have lost. If it cannot tell, the log goes on, and a later call tries again.
+func (w *follower) renewLost(ctx context.Context) error {
 	logs, links, err := w.findLost(ctx)
 	if err == nil {
 		err = w.renewInOrder(ctx, logs, links)
@@ -55,7 +92,7 @@ func (w *follower) finishRenewal(ctx context.Context) error {
 	if w.unsure == nil {
 		return nil
 	}
-	err := w.renewSeries(ctx)
+	err := w.renewLost(ctx)
 	if w.unsure != nil {
 		w.warnOfLack(w.unsure)
 	}
