@@ -146,6 +146,32 @@ func TestPeerThatHasJustStartedIsAskedWhichFormsItAccepts(t *testing.T) {
 	})
 }
 
+// Otherwise, a node whose link is too slow for identify would get each transaction twice.
+func TestNodeWithoutIdentifyIsKeptOffTheTopicOfTransactions(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		a := start(t, newMemory(testRules(t, "one")), nil)
+		for i, c := range []struct {
+			known        protocol.ID
+			isIdentified bool
+			usesTopic    bool
+		}{
+			{syncProtocol, false, false},
+			{syncProtocol, true, true},
+			{statusProtocol, false, true},
+			{transactionsProtocol, true, false},
+		} {
+			id := peer.ID(fmt.Sprint(i))
+			must(0, a.host.Peerstore().AddProtocols(id, c.known))
+			if c.isIdentified {
+				must(0, a.host.Peerstore().Put(id, agentKey, ""))
+			}
+			if got := a.gossip.usesTopic(id, topicTransactions); got != c.usesTopic {
+				t.Errorf("%+v: got %v", c, got)
+			}
+		}
+	})
+}
+
 func TestProtocolsThatPeersProbeAreRegisteredBeforeGossip(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		listed := start(t, newMemory(testRules(t, "one")), nil).host.Mux().Protocols() // in the order of their registration

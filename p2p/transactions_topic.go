@@ -32,7 +32,9 @@ func (g *gossip) usesTopic(id peer.ID, name string) bool {
 	if name != topicTransactions {
 		return true
 	}
-	return !supports(g.n.host, id, transactionsProtocol)
+	// Identify can time out on a slow link. Then acceptsCompact has found out whether the peer serves sync, as a node does.
+	seemsNode := !g.n.isIdentified(id) && supports(g.n.host, id, syncProtocol)
+	return !seemsNode && !supports(g.n.host, id, transactionsProtocol)
 }
 
 // ignoreOfferedTransactions removes the IHAVE of the topic. If a transaction came over a stream
