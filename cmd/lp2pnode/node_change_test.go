@@ -36,6 +36,7 @@ type changingNodes struct {
 	current http.Handler
 	api     *client.Client // of the validator
 	others  string         // the addresses of the copies, and then that of the validator
+	rests   bool           // the validator makes no empty blocks after its second start
 
 	choosing atomic.Pointer[chan struct{}] // open until the client of a sweep has chosen its first node
 }
@@ -91,6 +92,7 @@ func newChangingNodes(t *testing.T, before func(*changingNodes)) *changingNodes 
 		}
 		c.others += "," + listen(api.New(nodetest.Open(t, old), api.Config{})).URL
 	}
+	cfg.MineEmpty = cfg.MineEmpty && !c.rests
 	c.node = nodetest.Start(t, cfg).Node
 	c.current = api.New(c.node, api.Config{})
 	server = listen(c.current)
@@ -277,7 +279,8 @@ func changeInRepeatedRequest(t *testing.T) {
 }
 
 func changeInApplication(t *testing.T) {
-	c, key := newChangingNodes(t, func(*changingNodes) {}), keys.Generate()
+	// Each try replays the chain. On a slow machine, empty blocks would add requests faster than the sweep reaches them.
+	c, key := newChangingNodes(t, func(c *changingNodes) { c.rests = true }), keys.Generate()
 	count := func(s app.State, _ app.Transaction) (string, error) {
 		before, _ := s.Get("count")
 		s.Set("count", before+"|")
