@@ -214,6 +214,14 @@ func TestSeriesKeepsItsOrderWhileTheNodeIsBehind(t *testing.T) {
 	}
 }
 
+func TestLogsOfAnotherKeyDelayNoLog(t *testing.T) {
+	s := newScriptedSeries(t, "logs")
+	other := logtest.NewNotary("a", 2)
+	other.Genesis = s.Genesis
+	s.Notary, s.later = other, strings.Fields("alone alone alone")
+	want(t, s.start(t, "alone alone alone"), "asks ")
+}
+
 func TestReceiptsOfAnotherChainAreNotLost(t *testing.T) {
 	s := newScriptedSeries(t, "logs")
 	s.Notary = logtest.NewNotary("another", 1)

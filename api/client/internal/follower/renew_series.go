@@ -60,7 +60,7 @@ func (w *follower) awaitNode(ctx context.Context, present *chain.Receipt) error 
 		}
 		held = lastReceiptOf(latest)
 	}
-	if held == nil || w.sender.Renew == nil {
+	if held == nil || held.Transaction.From != w.sender.Address() || w.sender.Renew == nil {
 		return nil
 	}
 	isLost, err := isLostHere(ctx, w.sender, held)
