@@ -25,7 +25,8 @@ import (
 )
 
 // notStored matches the values that describe a process or are prose, and so may differ.
-var notStored = regexp.MustCompile(`/v1/status \$\.(agent|addresses|data_dir|disk_free|name|notes\[\d+\]\.detail|peers|reachability|seen_as|observed|started|store\.|synced|time_offset_ms)` +
+var notStored = regexp.MustCompile(`/v1/status \$\.(agent|addresses|data_dir|disk_free|name|peers|reachability|seen_as|observed|started|store\.|synced|time_offset_ms)` +
+	`|/v1/status \$\.notes\[\d+\]\.detail` +
 	`|/v1/validators \$\.(round|validators\[\d+\]\.(last_vote|name))` +
 	`|/v1/records\?\S* \$\.behind` +
 	`|^verify .* \$.*\.(summary|basis|notice)$|^verify .* \$\.(proved|trusted|file)($|\[)`)

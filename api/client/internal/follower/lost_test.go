@@ -204,7 +204,8 @@ func TestSeriesKeepsItsOrderWhileTheNodeIsBehind(t *testing.T) {
 			{"valid lagging lagging", "valid lagging lagging", true, "asks 2 waits , fails"},
 		} {
 			s := newScriptedSeries(t, kind)
-			if s.later = strings.Fields(c.later); c.isPresent {
+			s.later = strings.Fields(c.later)
+			if c.isPresent {
 				s.present = s.receipts[2]
 			}
 			if did := s.start(t, c.first); did != c.did {
